@@ -29,6 +29,8 @@ mod prediction;
 pub mod protocol;
 mod service;
 
+#[cfg(all(unix, feature = "tls"))]
+pub use control::serve_control_socket_with_https;
 #[cfg(unix)]
 #[doc(hidden)]
 pub use control::socket::{connect_control_socket, local_nodes};
@@ -42,4 +44,4 @@ pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_h
 pub use service::DROPPED_LOG_LINES;
 #[cfg(unix)]
 #[doc(hidden)]
-pub use service::slots::{raise_descriptor_limit, reserve_descriptors};
+pub use service::slots::descriptors::{raise_descriptor_limit, reserve_descriptors};

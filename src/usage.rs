@@ -2,11 +2,19 @@
 
 use std::ffi::{OsStr, OsString};
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, FromArgMatches};
 use rumormill::node::KeyRing;
 
 use crate::help::needs_more_features;
+
+/// Words that different tools use for the same action.
+const SYNONYMS: [&[&str]; 4] = [
+    &["put", "set", "add", "write"],
+    &["get", "read", "show"],
+    &["delete", "forget", "del", "remove", "rm", "unset"],
+    &["list", "ls"],
+];
 
 /// Parses the arguments of a command line, of which the first is the program's name.
 pub(crate) fn parse<A: FromArgMatches>(
@@ -21,8 +29,22 @@ pub(crate) fn parse<A: FromArgMatches>(
         );
         return Err(clap::Error::raw(ErrorKind::InvalidSubcommand, advice));
     }
-    let matches = command.try_get_matches_from_mut(arguments)?;
+    let matches = command.try_get_matches_from_mut(&arguments).map_err(|mut error| {
+        if let Some(name) = synonym(&command, &arguments, &error) {
+            error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(name.into()));
+        }
+        error
+    })?;
     A::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+}
+
+/// Finds the subcommand that has the meaning of an unknown one, such as `put` for `kv set`. clap
+/// only compares spellings, and would suggest `get`.
+fn synonym(command: &Command, arguments: &[OsString], error: &clap::Error) -> Option<&'static str> {
+    let unknown = error.get(ContextKind::InvalidSubcommand)?.to_string();
+    let parent = command.find_subcommand(arguments.get(1)?)?;
+    let words = SYNONYMS.iter().find(|words| words.contains(&unknown.as_str()))?;
+    words.iter().copied().find(|word| parent.find_subcommand(word).is_some())
 }
 
 /// Returns the name of the requested subcommand, if it was not compiled into this build.
@@ -92,6 +114,9 @@ fn advise(paragraph: &str) -> Option<String> {
         (_, Some((least, most))) => format!("choose a number from {least} to {most}"),
         ("invalid digit found in string" | "cannot parse integer from empty string", _) => {
             "choose a whole number, 0 or more".into()
+        }
+        ("invalid float literal" | "cannot parse float from empty string", _) => {
+            "choose a decimal number, such as 0.5".into()
         }
         ("number would be zero for non-zero type", _) => "choose 1 or more".into(),
         ("number too large to fit in target type", _) => "choose a smaller number".into(),

@@ -89,7 +89,9 @@ pub enum OutOfRange {
     #[error("the error probability must be at least 0 and below 1, not {0}")]
     Doubt(f64),
     /// The timeout is shorter than one tick.
-    #[error("the timeout (`within`) must be at least one tick")]
+    #[error(
+        "the timeout (`within`) is below the timer resolution, which is 1 ms by default; give a longer one"
+    )]
     NoTime,
 }
 

@@ -4,12 +4,14 @@
 //! Each request is one line of JSON. The response is one line, or a stream of lines. Each
 //! connection occupies one of a limited number of *slots*.
 
+mod admission;
 mod queries;
 mod short_path;
 pub(super) mod socket;
 mod streams;
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
 
 use nix::unistd::geteuid;
@@ -77,9 +79,26 @@ pub fn serve_control_socket_in(
     cluster: &Cluster,
     folder: impl AsRef<Path>,
 ) -> Result<ControlSocket, SocketError> {
+    start(Service::new(cluster), folder.as_ref())
+}
+
+/// Like [`serve_control_socket`], for a node that also serves HTTPS. `rumormill status` then reports
+/// when the server's certificate expires.
+///
+/// # Errors
+/// If the socket cannot be created, or other users have access to its directory; or outside a tokio runtime.
+#[cfg(feature = "tls")]
+pub fn serve_control_socket_with_https(
+    cluster: &Cluster,
+    certificate: &crate::cluster::tls::ServerCertificate,
+) -> Result<ControlSocket, SocketError> {
+    start(Service::new(cluster).with_https(Some(certificate.clone())), &socket::folder())
+}
+
+fn start(service: Service, folder: &Path) -> Result<ControlSocket, SocketError> {
     let runtime = Handle::try_current().map_err(|_| SocketError::NoRuntime)?;
-    let socket = Socket::open(folder.as_ref(), cluster.address())?;
-    let (path, service) = (socket.path.clone(), Service::new(cluster));
+    let socket = Socket::open(folder, service.cluster.address())?;
+    let path = socket.path.clone();
     let task = runtime.spawn(async move {
         let slots = Slots::new(GRACE);
         tokio::select! {
@@ -169,23 +188,26 @@ impl Client {
                 Ok(request) => request,
                 Err(error) => return self.refuse(&error.to_string()).await,
             };
-            if let Err(full) = slot.admit(kind(&request)) {
-                return self.refuse(&full.to_string()).await;
-            }
+            let kind = admission::kind(&request, line.len());
+            drop(line);
+            let work = async { slot.run(kind, pin!(answer(service, request))).await? };
             let answered = tokio::select! {
-                answered = answer(service, request) => answered,
+                answered = work => answered,
                 gone = self.has_gone() => return gone,
             };
             match answered {
                 Ok(Reply::Answer(answer)) => self.write(&answer).await?,
                 Ok(Reply::Events) => return self.pass_on_events(service).await,
-                Ok(Reply::List(prefix, mark)) => self.list(service, &prefix, mark).await?,
+                Ok(Reply::List(prefix, mark)) => self.list(slot, service, &prefix, mark).await?,
                 Ok(Reply::Watch(changes)) => return self.watch(service, *changes).await,
                 Ok(Reply::Messages(messages)) => {
                     return self.pass_on_messages(service, *messages).await;
                 }
-                Ok(Reply::Replies(asked)) => self.pass_on_replies(asked).await?,
+                Ok(Reply::Replies(asked)) => self.pass_on_replies(slot, asked).await?,
                 Err(error) => return self.refuse(&error.to_string()).await,
+            }
+            if kind != Kind::Immediate {
+                slot.end_operation();
             }
         }
     }
@@ -257,6 +279,20 @@ impl Client {
         self.write_line(line.as_bytes()).await
     }
 
+    /// Writes a part of a long response. The client may pause for any time, as a pager does, unless
+    /// other clients need its slot.
+    async fn write_part(&mut self, slot: &Slot, text: &str) -> Result<()> {
+        let mut rest = text.as_bytes();
+        while !rest.is_empty() {
+            match timeout(IDLE_TIMEOUT, self.output.write_buf(&mut rest)).await {
+                Ok(written) => _ = written?,
+                Err(elapsed) if slot.is_scarce() => return Err(elapsed.into()),
+                Err(_paused) => {}
+            }
+        }
+        Ok(())
+    }
+
     async fn write_line(&mut self, mut line: &[u8]) -> Result<()> {
         while !line.is_empty() {
             timeout(IDLE_TIMEOUT, self.output.write_buf(&mut line)).await??;
@@ -273,14 +309,6 @@ enum Reply {
     Watch(Box<Changes>),
     Messages(Box<Deliveries>),
     Replies(RunningQuery),
-}
-
-fn kind(request: &Request) -> Kind {
-    match request {
-        Request::Members(_) | Request::Status(_) | Request::Owners(_) => Kind::Immediate,
-        Request::Events(_) | Request::Watch(_) | Request::Subscribe(_) => Kind::Stream,
-        _ => Kind::Operation,
-    }
 }
 
 async fn answer(service: &Service, request: Request) -> Result<Reply> {
@@ -393,6 +421,47 @@ mod tests {
         silent.write_all(b"{\"members\"").await?;
         let served = Client::of(client).serve(&Slots::new(GRACE).acquire().await, &service).await;
         assert!(served.is_err_and(|error| error.is::<Elapsed>()));
+        Ok(())
+    }
+
+    /// Sends a request on a new connection, and waits for the beginning of a successful response.
+    async fn begin(
+        slots: &Slots,
+        service: &Service,
+        request: &str,
+    ) -> Result<(UnixStream, JoinHandle<Result<()>>)> {
+        let (mut client, stream) = UnixStream::pair()?;
+        client.write_all(format!("{request}\n").as_bytes()).await?;
+        // The paused clock must not skip to the idle timeout before the request is noticed.
+        stream.ready(Interest::READABLE).await?;
+        let (slot, service) = (slots.acquire().await, service.clone());
+        let served = tokio::spawn(async move { Client::of(stream).serve(&slot, &service).await });
+        let mut beginning = [0; 8];
+        client.read_exact(&mut beginning).await?;
+        assert_ne!(&beginning, br#"{"error""#, "{request}");
+        Ok((client, served))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_list_gives_way_when_slots_are_scarce() -> Result<()> {
+        let cluster = Cluster::builder().network(&MemoryNetwork::new(1)).join().await?;
+        cluster.map().put("a", vec![0xff; MAX_MESSAGE]).await?;
+        let (slots, service) = (Slots::with_connections(GRACE, 5), Service::new(&cluster));
+        let mut stalled = Vec::new();
+        for cut_off in [0, 0, 0, 1] {
+            stalled.push(begin(&slots, &service, r#"{"list":{"prefix":""}}"#).await?);
+            sleep(IDLE_TIMEOUT * 3).await;
+            assert_eq!(stalled.iter().filter(|(_, served)| served.is_finished()).count(), cut_off);
+        }
+        Ok(())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_renewal_needs_no_slot() -> Result<()> {
+        let cluster = Cluster::builder().network(&MemoryNetwork::new(1)).join().await?;
+        let (slots, service) = (Slots::with_connections(GRACE, 0), Service::new(&cluster));
+        begin(&slots, &service, r#"{"put":{"key":"a","text":"up","ttl_ms":600000}}"#).await?;
+        assert_eq!(cluster.map().get("a"), Some("up".into()));
         Ok(())
     }
 

@@ -13,4 +13,5 @@ pub(super) mod parse;
 pub(super) mod search_text;
 pub(super) mod sections;
 pub(super) mod signals;
+pub(super) mod tags;
 pub(super) mod text;

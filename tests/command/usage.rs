@@ -33,7 +33,14 @@ fn without_a_subcommand_the_help_is_shown_and_it_is_an_error() {
 #[test]
 fn an_error_is_one_line_that_says_what_to_do() {
     let long = "x".repeat(33);
-    let wrong: [(&[&str], &str); 27] = [
+    let wrong: &[(&[&str], &str)] = &[
+        (&["kv", "set", "a", "1"], "a similar subcommand exists: 'put'"),
+        (&["tag", "rm", "role"], "a similar subcommand exists: 'delete'"),
+        (&["send", "hello", "--share", "half"], "such as 0.5"),
+        (&["send", "hello", "--at-least", "-1"], "a whole number from 1 to"),
+        (&["check", "cyclon"], "similar suites: cyclon-"),
+        (&["check", "cyclon-99"], "similar suites: cyclon-"),
+        (&["check", "SWIM"], "similar suites: membership-"),
         (&["dance"], "try '--help'"),
         (&["check", "--lsit"], "'--list'"),
         (&["check", "waltz"], "rumormill check --list` lists the suites"),
@@ -125,4 +132,13 @@ fn an_error_in_a_file_of_settings_names_the_file_its_line_and_the_key() {
     }
     let missing = finish(&["run", "--config", "/nowhere/node.toml"]);
     assert!(missing.error().starts_with("cannot read /nowhere/node.toml"), "{missing:?}");
+}
+
+#[test]
+fn a_tag_that_looks_like_several_gets_a_warning() {
+    for (tag, is_suspect) in [("role=web,zone=a", true), ("roles=web,db", false)] {
+        let checked = finish(&["run", "--check-config", "--tag", tag]);
+        assert_eq!(checked.code, Some(0), "{checked:?}");
+        assert_eq!(checked.err.contains("is a single tag"), is_suspect, "{checked:?}");
+    }
 }

@@ -23,7 +23,7 @@ impl ShortPath {
         match (SocketAddr::from_pathname(socket), socket.parent(), socket.file_name()) {
             (Err(_), Some(folder), Some(name)) => {
                 let links = link_to(folder).map_err(|error| {
-                    let cause = "the path is too long for a socket, and /tmp takes no link to it";
+                    let cause = "the path is too long for a socket, and a shorter link to it cannot be created in /tmp";
                     io::Error::other(format!("{cause}: {error}"))
                 })?;
                 Ok(Self { path: links.path().join(LINK).join(name), _links: Some(links) })

@@ -29,6 +29,9 @@ use crate::agent::service::throttle::Throttle;
 /// The minimum length of a token. A random token of this length is infeasible to guess.
 const SHORTEST: usize = 16;
 
+/// The maximum length of a host name in DNS. The log truncates longer names.
+const LONGEST_NAME: usize = 253;
+
 /// The headers that proxies add.
 const FORWARDING: [&str; 6] =
     ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
@@ -42,6 +45,7 @@ pub(super) struct Guard {
     /// Additional host names of the server.
     names: Vec<String>,
     proxy_warnings: Throttle,
+    host_warnings: Throttle,
 }
 
 /// Proof that a request has passed the access check. If the request needed the token, this watches
@@ -88,7 +92,7 @@ pub(super) enum Refusal {
     Host,
     #[error("the request comes from another web site")]
     Site,
-    #[error("the token is missing or wrong")]
+    #[error("the token is missing or wrong; send it as \"Authorization: Bearer TOKEN\"")]
     Token,
     #[error("a password does not permit changes; use \"Authorization: Bearer TOKEN\"")]
     Password,
@@ -126,6 +130,7 @@ impl Guard {
             is_open,
             names,
             proxy_warnings: Throttle::default(),
+            host_warnings: Throttle::default(),
         }
     }
 
@@ -141,7 +146,13 @@ impl Guard {
     pub(super) fn check(&self, head: &Parts, access: Access) -> Result<Grant, Refusal> {
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
         let host = authority(head)?;
-        if host.as_ref().is_some_and(|host| !self.knows(host.host())) {
+        if let Some(name) = host.as_ref().map(Authority::host).filter(|name| !self.knows(name)) {
+            if self.host_warnings.allows() {
+                tracing::warn!(
+                    "refused an HTTP request for the unknown host `{name:.LONGEST_NAME$}`; if that is \
+                     a name of this node, allow it with --http-host"
+                );
+            }
             return Err(Refusal::Host);
         }
         let is_own = |origin: &str| match (origin.split_once("://"), &host) {

@@ -12,13 +12,17 @@ use super::response::{EVENTS, Response, confirmed, json, marked, stream};
 use crate::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use crate::agent::protocol::request::Payload;
 use crate::agent::protocol::topics::{Publish, Subscribe};
+use crate::agent::service::presence::Presence;
 use crate::agent::service::stream::Framing;
-use crate::cluster::{MAX_MESSAGE, SendError, ServiceError};
+use crate::cluster::{Config, MAX_MESSAGE, NotReady, SendError, ServiceError};
 use crate::subject::Subject;
 
 /// How long a broadcast waits for room in the send queue. This exceeds the default time for which a
 /// stalled receiver can block a sender.
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How long a subscription waits for the node to join its cluster.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The query parameters of `POST /messages`. Unlike other routes, this route ignores unknown
 /// parameters, for compatibility with the first release, in which it ignored the whole query.
@@ -48,7 +52,9 @@ fn broadcast_requirement(mut query: Query) -> Result<Option<Confirmation>, Failu
 /// Rejects delivery requirements that do not apply to broadcasts.
 fn check(wanted: &Confirmation) -> Result<(), Failure> {
     if wanted.stored {
-        return Err(Failure::invalid("a message is not stored; leave `stored` out"));
+        return Err(Failure::invalid(
+            "`stored` applies only to writes of the map; leave `stored` out",
+        ));
     }
     wanted.wanted().in_ticks(Duration::from_millis(1)).map(drop).map_err(Failure::invalid)
 }
@@ -109,10 +115,30 @@ impl Exchange {
 
     /// `GET /subscribe/PATTERN`: server-sent events. The response begins when the subscription is
     /// established.
-    pub(super) async fn subscribe(mut self, pattern: &str) -> Result<Response, Failure> {
+    pub(super) async fn subscribe(
+        mut self,
+        pattern: &str,
+        presence: Presence,
+    ) -> Result<Response, Failure> {
         let request =
             Subscribe { pattern: pattern.into(), drop_oldest: self.query.flag("drop_oldest")? };
         self.query.finish()?;
-        Ok(stream(EVENTS, self.service.subscribe(&request, Framing::EVENTS).await?, self.service))
+        let cluster = &self.service.cluster;
+        // Even on a node that has joined, a silent member delays a subscription by the stall timeout.
+        // That timeout is rounded up to whole gossip intervals.
+        let Config { stall_timeout, gossip_interval, .. } = cluster.config();
+        let limit = stall_timeout.saturating_add(gossip_interval + JOIN_TIMEOUT);
+        let subscribed = timeout(limit, self.service.subscribe(&request, Framing::EVENTS)).await;
+        let deliveries = subscribed.map_err(|_| not_subscribed(cluster.readiness()))??;
+        deliveries.confirm_while(presence);
+        Ok(stream(EVENTS, deliveries, self.service))
     }
+}
+
+fn not_subscribed(readiness: Result<(), NotReady>) -> Failure {
+    let cause = match readiness {
+        Ok(()) => "some members have not acknowledged it; try again".into(),
+        Err(_) => SendError::NotJoined.to_string(),
+    };
+    Failure::unavailable(format!("the subscription was not established: {cause}"))
 }

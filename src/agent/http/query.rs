@@ -2,6 +2,7 @@
 //! parameter is an error, so that nothing is silently ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZero;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -24,12 +25,44 @@ pub(super) enum BadUrl {
     Encoding,
     #[error("the parameter {0:?} is unknown; this request takes {1}")]
     Unknown(String, String),
-    #[error("the parameter `{0}` is repeated")]
+    #[error("the parameter `{0}` is repeated; give it only once")]
     Repeated(String),
-    #[error("{1:?} is not a value of the parameter `{0}`: {2}")]
-    Value(&'static str, String, String),
     #[error("{1:?} is not a value of the parameter `{0}`; use {2}")]
     Choice(&'static str, String, String),
+}
+
+/// A type that the value of a parameter can have.
+pub(super) trait Parameter: FromStr {
+    /// Describes the valid values in an error message.
+    const EXPECTED: &'static str;
+}
+
+impl Parameter for String {
+    const EXPECTED: &'static str = "any text";
+}
+
+impl Parameter for f64 {
+    const EXPECTED: &'static str = "a decimal number, such as 0.5";
+}
+
+impl Parameter for u64 {
+    const EXPECTED: &'static str = "a whole number without a sign or a unit";
+}
+
+impl Parameter for usize {
+    const EXPECTED: &'static str = "a whole number, 0 or more";
+}
+
+impl Parameter for NonZero<u8> {
+    const EXPECTED: &'static str = "a small whole number, 1 or more";
+}
+
+impl Parameter for NonZero<u32> {
+    const EXPECTED: &'static str = "a whole number from 1 to 4294967295";
+}
+
+impl Parameter for NonZero<u64> {
+    const EXPECTED: &'static str = "a whole number without a unit, 1 or more";
 }
 
 pub(super) fn decode(text: &str) -> Result<String, BadUrl> {
@@ -53,15 +86,12 @@ impl Query {
         Ok(Self { rest: pairs.collect::<Result<_, _>>()?, known: BTreeSet::new() })
     }
 
-    pub(super) fn take<T: FromStr<Err: ToString>>(
-        &mut self,
-        name: &'static str,
-    ) -> Result<Option<T>, BadUrl> {
+    pub(super) fn take<T: Parameter>(&mut self, name: &'static str) -> Result<Option<T>, BadUrl> {
         self.known.insert(name);
         let index = self.rest.iter().position(|(key, _)| key == name);
         let value = index.map(|index| self.rest.remove(index).1);
         let parse = |value: String| {
-            T::from_str(&value).map_err(|it| BadUrl::Value(name, value, it.to_string()))
+            T::from_str(&value).map_err(|_| BadUrl::Choice(name, value, T::EXPECTED.into()))
         };
         value.map(parse).transpose()
     }
@@ -141,6 +171,18 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn an_invalid_number_is_refused_with_advice() {
+        for (query, advice) in [
+            ("at_least=0", "`at_least`; use a whole number from 1"),
+            ("share=half", "`share`; use a decimal number"),
+            ("within_ms=5s", "`within_ms`; use a whole number without a sign or a unit"),
+        ] {
+            let error = Query::parse(query).and_then(Query::into_requirement).expect_err(query);
+            assert!(error.to_string().contains(advice), "{error}");
+        }
+    }
 
     proptest! {
         #[test]

@@ -75,7 +75,7 @@ impl Confirmation {
         message: Bytes,
     ) -> Result<(Proof, Outcome<SocketPeer>), String> {
         if self.stored {
-            return Err("a message is not stored; leave `stored` out".into());
+            return Err("`stored` applies only to writes of the map; leave `stored` out".into());
         }
         let requirement = self.requirement();
         let send = cluster.send(message).require(requirement.clone());
@@ -91,7 +91,7 @@ impl Confirmation {
     /// is `Missed`, with 0 of 0 members.
     pub async fn publish(&self, cluster: &Cluster, publish: Publish) -> Result<Proof, String> {
         if self.stored || self.doubt != 0.0 {
-            return Err("`stored` and `doubt` are not for topics; leave them out".into());
+            return Err("`stored` and `doubt` do not apply to topics; leave them out".into());
         }
         let (requirement, begun) = (self.requirement(), Instant::now());
         let failed = requirement.recipients.excluded(&cluster.members());

@@ -41,7 +41,7 @@ enum Action {
     },
     /// Delete gauges, whether they exist or not
     Delete {
-        /// Their names
+        /// The names of the gauges
         #[arg(value_name = "NAME", required = true)]
         names: Vec<Subject>,
     },

@@ -59,13 +59,13 @@ enum Action {
     Watch {
         #[command(flatten)]
         keys: Selection,
-        /// Also print `start of snapshot`, `stale` when the node cannot vouch for its map, and `fresh` when it can
+        /// Also print `start of snapshot`, `stale` when the node's map may be out of date, and `fresh` when it has caught up
         #[arg(long)]
         freshness: bool,
     },
     /// Print the keys and their exact values as JSON lines for `import`, without the ephemeral ones
     ///
-    /// It fails if the node may lack keys: it is not synchronised, is full, or is cut off from the majority of its cluster.
+    /// The export fails if the node may lack keys because it is not synchronised, is full, or is cut off from the majority of its cluster.
     Export(Export),
     /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
     ///
@@ -77,7 +77,7 @@ enum Action {
 
 #[derive(Args)]
 struct Selection {
-    /// Only the keys that begin with this
+    /// Include only the keys with this prefix
     prefix: Option<String>,
     #[command(flatten)]
     freshness: FreshnessFlag,

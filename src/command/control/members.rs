@@ -18,8 +18,9 @@ use super::common::local::{Connection, Target, unexpected};
 use crate::command::Outcome;
 use crate::command::support::numbers::counted;
 use crate::command::support::output::{Output, log_info, printable};
-use crate::command::support::parse::{by_key, tag};
+use crate::command::support::parse::tag;
 use crate::command::support::signals::exit_on_signal;
+use crate::command::support::tags;
 
 /// Print the member list of a local node
 #[derive(Args)]
@@ -45,7 +46,7 @@ pub(crate) struct Arguments {
 enum Action {
     /// Mark failed members as having left, on all nodes, so that confirmations no longer wait for them
     Forget {
-        /// The member
+        /// The name or the address of the failed member
         #[arg(value_name = "NAME|ADDRESS", required_unless_present = "failed")]
         member: Option<String>,
         /// Forget all failed members; the node must see a majority
@@ -65,11 +66,14 @@ fn states() -> impl TypedValueParser<Value = State> {
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    let tags = by_key(&arguments.tag)?;
+    let tags = tags::collect(&arguments.tag)?;
     exit_on_signal(output)?;
     let mut node = arguments.target.connect().await?;
     if let Some(Action::Forget { member, force, .. }) = &arguments.action {
-        ensure!(!arguments.freshness.refuse_stale, "--refuse-stale is for the list; leave it out");
+        ensure!(
+            !arguments.freshness.refuse_stale,
+            "--refuse-stale does not apply to `members forget`; leave it out"
+        );
         return forget(&mut node, member.as_deref(), *force, output).await;
     }
     let mut members = list(&mut node, arguments.freshness).await?;

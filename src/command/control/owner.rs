@@ -3,10 +3,12 @@
 use std::num::NonZero;
 
 use anyhow::Result;
-use clap::Args;
+use clap::builder::TypedValueParser;
+use clap::{Args, value_parser};
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::placement::Locate;
 use rumormill::agent::protocol::request::Request;
+use rumormill::cluster::placement::MAX_OWNERS;
 use serde_json::Value;
 
 use super::common::freshness::FreshnessFlag;
@@ -18,8 +20,8 @@ use crate::command::support::signals::exit_on_signal;
 
 /// Print the name and the address of the member that owns a key, according to a local node
 ///
-/// A member takes part in a placement with a name and the tag placement.NAME=WEIGHT. Nodes with equal member lists give
-/// equal owners. This is no lock: while the lists differ, so can the owners.
+/// To take part in a placement, a member needs a name and the tag placement.NAME=WEIGHT. Nodes with equal member lists
+/// name the same owners. Ownership is not a lock: while the lists differ, so can the owners.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The key
@@ -29,6 +31,7 @@ pub(crate) struct Arguments {
     placement: Option<String>,
     /// Print up to this many members, the owner first, in different zones where possible
     #[arg(long, value_name = "N", default_value = "1")]
+    #[arg(value_parser = value_parser!(u8).range(1..=MAX_OWNERS as i64).try_map(NonZero::<u8>::try_from))]
     count: NonZero<u8>,
     #[command(flatten)]
     target: Target,

@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
     via: Vec<Seed>,
     #[command(flatten)]
     requirement: Requirement,
-    /// Count a member only when its application has processed the message; `run` does that by writing the line
+    /// Wait until the members' applications have processed the message; `run` processes a message by printing it
     #[arg(long)]
     processed: bool,
     /// The maximum error probability of the confirmation; above 0, a random sample is asked instead of every member

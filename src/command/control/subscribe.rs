@@ -34,9 +34,9 @@ const SLOW: Duration = Duration::from_secs(2);
 /// Exit codes: 0 the node has shut down, or the output was closed; 2 an error, or messages may be missing at the end.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A topic, in which * matches one token and a last > the rest, such as 'orders.*' or 'orders.>'
+    /// A topic or a pattern, such as 'orders.*' or 'orders.>'; * matches one token, and a final > matches all remaining tokens
     pattern: Pattern,
-    /// Miss all but the latest 1 MiB of unread messages, instead of slowing their publishers
+    /// Drop the oldest messages when more than 1 MiB is unread, instead of slowing the publishers
     #[arg(long)]
     drop_oldest: bool,
     #[command(flatten)]

@@ -9,8 +9,9 @@ use serde_json::Value;
 use super::common::local::{Target, unexpected};
 use crate::command::Outcome;
 use crate::command::support::output::{Output, printable};
-use crate::command::support::parse::{by_key, tag};
+use crate::command::support::parse::tag;
 use crate::command::support::signals::exit_on_signal;
+use crate::command::support::tags;
 
 /// List, set or delete the tags of a local node
 ///
@@ -39,7 +40,7 @@ enum Action {
     },
     /// Delete tags, whether they exist or not
     Delete {
-        /// Their keys
+        /// The keys of the tags
         #[arg(value_name = "KEY", required = true)]
         keys: Vec<String>,
     },
@@ -51,7 +52,7 @@ pub(crate) async fn run(Arguments { target, json, action }: &Arguments) -> Resul
     exit_on_signal(output)?;
     let edit = match action {
         None | Some(Action::List) => Edit::default(),
-        Some(Action::Set { tags }) => Edit { set: by_key(tags)?, ..Edit::default() },
+        Some(Action::Set { tags }) => Edit { set: tags::collect(tags)?, ..Edit::default() },
         Some(Action::Delete { keys }) => {
             ensure!(
                 !keys.iter().any(|key| key.contains('=')),

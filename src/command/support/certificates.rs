@@ -17,10 +17,10 @@ pub(crate) struct MutualTls {
     /// With --via: use mutual TLS with the certificate in this PEM file
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     pub(crate) tls_cert: Option<PathBuf>,
-    /// Its private key
+    /// The PEM file with the private key of the certificate
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     pub(crate) tls_key: Option<PathBuf>,
-    /// The CAs to trust
+    /// The PEM file with the certificates of the trusted CAs
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     pub(crate) tls_ca: Option<PathBuf>,
     /// The DNS name or SPIFFE URI that every certificate needs; may be repeated

@@ -8,6 +8,7 @@ use rumormill::agent::protocol::text::printable;
 use rumormill::reach::{Millionths, Reach};
 
 use super::numbers::{counted, seconds};
+use super::output::quoted;
 
 /// The maximum number of names that `some_of` lists.
 const NAMED: usize = 8;
@@ -25,17 +26,15 @@ pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
         };
         let reach = reach.to_string().replacen("have it", verb, 1);
         write!(f, "{reach} after {}", seconds(proof.seconds))?;
+        let silent = some_of(&proof.silent);
         match proof.outcome {
             Kind::Met => {}
+            Kind::Open => write!(f, ", and it may still spread; silent: {silent}")?,
             Kind::Missed if proof.no_data_dir => {
-                write!(f, ", and too many others run without --data-dir")?
+                write!(f, ", and too many others run without --data-dir; silent: {silent}")?;
             }
-            Kind::Missed if !proof.unsupported.is_empty() => {}
-            Kind::Missed => write!(f, ", and too many others count as failed, left or skipped it")?,
-            Kind::Open => write!(f, ", and it may still spread")?,
-        }
-        if proof.outcome != Kind::Met {
-            write!(f, "; silent: {}", some_of(&proof.silent))?;
+            Kind::Missed if !proof.unsupported.is_empty() => write!(f, "; silent: {silent}")?,
+            Kind::Missed => write!(f, "; silent: {silent}; {}", explain_miss(&proof.silent))?,
         }
         write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))?;
         match &proof.store_error {
@@ -43,6 +42,19 @@ pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
             None => Ok(()),
         }
     })
+}
+
+/// Says why waiting longer for the `silent` members would not help, and what to do instead. Each
+/// entry is a member's address, optionally followed by a space and its name.
+fn explain_miss(silent: &[String]) -> String {
+    let (who, address) = match silent {
+        [only] => ("this member has", only.split(' ').next().unwrap_or(only)),
+        _ => ("too many of these members have", "ADDRESS"),
+    };
+    let forget = format!("rumormill members forget {}", quoted(address));
+    format!(
+        "{who} failed, left or skipped it; restart a failed member, or remove it with `{forget}`"
+    )
 }
 
 /// Lists the first few names, followed by the number of the others.
@@ -96,7 +108,7 @@ mod tests {
         let met = describe(&proof(Outcome::Met, 30)).to_string();
         assert_eq!(met, "30 of 30 members have it after 0.41 s");
         let missed = describe(&proof(Outcome::Missed, 28)).to_string();
-        assert!(missed.ends_with("count as failed, left or skipped it; silent: 28, 29"));
+        assert!(missed.contains("silent: 28, 29; too many of these members have failed"));
         let reduced = describe(&Proof { failed: 2, ..proof(Outcome::Met, 30) }).to_string();
         assert!(reduced.ends_with("after 0.41 s; 2 failed members are not counted"));
         let processed =

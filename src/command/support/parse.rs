@@ -1,6 +1,5 @@
 //! Parsers for the values of flags. An error names the valid range or format.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
@@ -8,7 +7,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::cluster::{Seed, Transport};
 use serde::de::{DeserializeOwned, SeqAccess, Visitor};
@@ -29,7 +28,7 @@ where
 pub(crate) fn transports() -> impl TypedValueParser<Value = Transport> {
     variants([
         ("udp", "One socket for all members"),
-        ("tcp", "Also through proxies; for up to 500 members"),
+        ("tcp", "Works through proxies; for up to 500 members"),
     ])
 }
 
@@ -85,17 +84,6 @@ pub(crate) fn tag(text: &str) -> Result<(String, String), String> {
     let tag = text.split_once('=').filter(|(key, _)| !key.is_empty());
     let tag = tag.map(|(key, value)| (key.into(), value.into()));
     tag.ok_or_else(|| "give a key and a value, such as role=web".into())
-}
-
-/// Tags by their keys.
-pub(crate) fn by_key(tags: &[(String, String)]) -> anyhow::Result<BTreeMap<String, String>> {
-    let mut all = BTreeMap::new();
-    for (key, value) in tags {
-        if all.insert(key.clone(), value.clone()).is_some() {
-            bail!("two tags have the same key, `{key}`; a member has one value for each key");
-        }
-    }
-    Ok(all)
 }
 
 /// Deserialises a list in a configuration file. If the value is not a list, the error explains the

@@ -69,7 +69,9 @@ impl Target {
         let nodes = local_nodes()?;
         let addresses = || -> Vec<_> { nodes.iter().map(|(node, _)| node.to_string()).collect() };
         match (&self.node, &nodes[..]) {
-            (_, []) => bail!("no node of this user runs here; start one with `rumormill run`"),
+            (_, []) => bail!(
+                "no node of this user runs here; start one with `rumormill run`, or set RUMORMILL_SOCKETS to the directory of a node's control socket"
+            ),
             (None, [(node, path)]) => Connection::open(*node, path).await,
             (None, _) => {
                 bail!("several nodes run here; choose one with --node: {}", addresses().join(", "))
@@ -82,7 +84,7 @@ impl Target {
                 match nodes.iter().find(|(node, _)| found.contains(node)) {
                     Some((node, path)) => Connection::open(*node, path).await,
                     None => bail!(
-                        "no node of this user runs at {wanted}, but at {}",
+                        "no node of this user runs at {wanted}; choose one of these with --node: {}",
                         addresses().join(", ")
                     ),
                 }
@@ -236,7 +238,7 @@ fn silent(node: SocketAddr) -> anyhow::Error {
 /// The node does not understand a request, or the command does not understand its response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OtherRelease {
-    #[error("the node runs another release; use the same one")]
+    #[error("the node runs another release; use the `rumormill` command of that release")]
     Incompatible,
     #[error("the node runs another release, which lacks {0}; upgrade the node, or omit the flag")]
     Lacks(&'static str),

@@ -8,30 +8,36 @@ use clap::Args;
 use rumormill::agent::protocol::confirmation::{Confirmation, Kind};
 
 use crate::command::Outcome;
-use crate::command::support::parse::{by_key, duration, tag};
+use crate::command::support::parse::{duration, tag, whole};
+use crate::command::support::tags;
 
 #[derive(Args, Default, PartialEq)]
 pub(crate) struct Requirement {
-    /// The share of the members that must have it [default with confirmation: 1]
+    /// Wait until this share of the members has confirmed delivery, such as 0.9 [default with confirmation: 1]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     share: Option<f64>,
-    /// The number of members that must have it, instead of a share
+    /// Wait until this many members have confirmed delivery
     #[arg(long, value_name = "MEMBERS", conflicts_with = "share", allow_negative_numbers = true)]
+    #[arg(value_parser = |text: &str| whole(NonZeroU32::MIN..=NonZeroU32::MAX, text))]
     pub(crate) at_least: Option<NonZeroU32>,
-    /// Count failed members, too, until they leave, are replaced or are forgotten
+    /// Wait until all members have confirmed delivery, including failed members
+    ///
+    /// A failed member counts until it leaves, is replaced, or is removed with `members forget`. --share and --at-least lower the number of confirmations.
     #[arg(long)]
     all: bool,
-    /// Count only live members; they must be a majority of those that the node knows [default]
+    /// Wait until the live members have confirmed delivery [default with confirmation]
+    ///
+    /// The live members must be a majority of the members that the node knows.
     #[arg(long, conflicts_with = "all")]
     live: bool,
     /// Go ahead even if the member list may be incomplete: the node has not joined, has just started alone, sees no
     /// majority, or knows fewer members than expected
     #[arg(long)]
     pub(crate) trust_list: bool,
-    /// How long to wait for acknowledgements, such as 500ms, 10s or 2m [default: 10s]
+    /// Wait up to this long for confirmation, such as 500ms, 10s or 2m [default with confirmation: 10s]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     within: Option<Duration>,
-    /// Count only the members with this tag; may be repeated
+    /// Wait only for the members with this tag, without restricting delivery to them; may be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = tag)]
     tag: Vec<(String, String)>,
 }
@@ -52,7 +58,7 @@ impl Requirement {
         let confirmation = Confirmation {
             share: self.share.unwrap_or(1.0),
             doubt,
-            tags: by_key(&self.tag)?,
+            tags: tags::collect(&self.tag)?,
             all: self.all,
             at_least: self.at_least,
             trust_list: self.trust_list,

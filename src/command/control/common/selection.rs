@@ -9,7 +9,8 @@ use rumormill::agent::protocol::selection::{Named, Selection};
 use super::freshness::FreshnessFlag;
 use crate::command::support::confirmation::{some_of, uncounted, unsupported};
 use crate::command::support::numbers::{count, counted};
-use crate::command::support::parse::{by_key, duration, tag};
+use crate::command::support::parse::{duration, tag};
+use crate::command::support::tags;
 
 #[derive(Args)]
 pub(crate) struct SelectionFlags {
@@ -19,7 +20,7 @@ pub(crate) struct SelectionFlags {
     /// Ask only this member, even if it has failed
     #[arg(long, value_name = "NAME|ADDRESS")]
     member: Option<String>,
-    /// Count failed members, too, as silent [default: only live members]
+    /// Include failed members, and report them as silent if they do not answer [default: only live members]
     #[arg(long)]
     all: bool,
     /// How long to wait for the members, such as 500ms, 10s or 2m [default: 10s]
@@ -33,7 +34,7 @@ impl SelectionFlags {
     pub(crate) fn selection(&self) -> Result<Selection> {
         let within_ms = self.within.map(|time| time.as_millis().try_into().unwrap_or(u64::MAX));
         Ok(Selection {
-            tags: by_key(&self.tag)?,
+            tags: tags::collect(&self.tag)?,
             member: self.member.clone(),
             all: self.all,
             within_ms,

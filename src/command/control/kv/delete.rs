@@ -80,7 +80,7 @@ async fn hint(target: &Target, key: &str) -> Result<Option<String>> {
     let remaining = match prefix {
         "" => "all keys remain; to delete them, use --everything".into(),
         _ => format!(
-            "those that begin with `{prefix}` remain; to delete them, give that with --prefix"
+            "the keys that begin with `{prefix}` remain; to delete them, give that with --prefix"
         ),
     };
     let has_keys = matches!(stream::next(&mut node).await?, Change::Put(_));

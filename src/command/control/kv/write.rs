@@ -36,7 +36,7 @@ pub(super) struct Put {
     /// Take the exact bytes of this file as the value
     #[arg(long, value_name = "FILE", conflicts_with = "value")]
     file: Option<PathBuf>,
-    /// Bind the value to the life of the node: members hide it when the node fails, leaves or restarts
+    /// Keep the value only while this node runs: members hide it when the node fails, leaves or restarts
     #[arg(long)]
     ephemeral: bool,
     /// Remove the value unless it is put again within this time, such as 10s; implies --ephemeral
@@ -48,7 +48,7 @@ pub(super) struct Put {
 
 #[derive(Args)]
 pub(super) struct ConfirmationFlags {
-    /// Count a member only when it has the write on its disk, which needs `run --data-dir`
+    /// Wait until the members have stored the write on disk; they need `run --data-dir`
     #[arg(long)]
     stored: bool,
     #[command(flatten)]

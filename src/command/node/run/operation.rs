@@ -101,11 +101,20 @@ impl Operation {
 
 /// Serves the control socket. A failure is only a warning, since the node works without it.
 #[cfg(unix)]
-pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent::ControlSocket> {
+pub(super) fn serve_control_socket(
+    cluster: &rumormill::Cluster,
+    settings: &Operation,
+) -> Option<agent::ControlSocket> {
     let effect =
         "the subcommands `members`, `status`, `send`, `events` and `kv` cannot reach this node";
-    let served = agent::serve_control_socket(cluster).context(effect);
+    let served = match (settings.http, &settings.https) {
+        (Some(_), Some(certificate)) => {
+            agent::serve_control_socket_with_https(cluster, certificate)
+        }
+        _ => agent::serve_control_socket(cluster),
+    };
     served
+        .context(effect)
         .map_err(|error| crate::command::support::output::log_warn(format_args!("{error:#}")))
         .ok()
 }

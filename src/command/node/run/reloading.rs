@@ -32,6 +32,7 @@ use super::errors::warn_unchanged;
 use super::settings::{Arguments, Settings};
 use crate::command::support::logs;
 use crate::command::support::output::{begin_shutdown, log_info, log_warn};
+use crate::command::support::tags::warn_of_lists;
 
 /// The settings that a running node can change.
 const CHANGEABLE: [&str; 7] =
@@ -156,7 +157,9 @@ impl<'a> Reloading<'a> {
         settings.join.iter().try_for_each(|seed| seed.check(cluster.local_address()))?;
         let has_other_stage = cluster.config().encryption != settings.config.encryption;
         if cluster.key_ring().is_none() && given.contains_key("encryption") {
-            anyhow::bail!("the node has no key, and gets its first one only by a restart");
+            anyhow::bail!(
+                "the node has no key, and a reload cannot add the first one; restart the node"
+            );
         } else if has_other_stage && self.has_handlers {
             anyhow::bail!("the node has handlers, so --encryption changes only by a restart");
         } else if has_other_stage && cluster.config().forward_secrecy == ForwardSecrecy::Require {
@@ -180,6 +183,7 @@ impl<'a> Reloading<'a> {
         });
         if changed.iter().any(|name| IDENTITY.contains(&name.as_str())) {
             let config = settings.config.clone();
+            warn_of_lists(&config.tags);
             let tags = with_changes(cluster.config().tags, &self.tags, &config.tags);
             match cluster.set_metadata(config.name, tags, config.value) {
                 Ok(()) => self.tags = config.tags,

@@ -34,6 +34,7 @@ use super::operation::{Operation, check_host};
 use super::printer::Form;
 use crate::command::support::certificates::{self, MutualTls};
 use crate::command::support::output::log_warn;
+use crate::command::support::tags::by_key;
 use crate::command::support::{keys, logs, parse};
 use flags::Flags;
 
@@ -45,7 +46,7 @@ const MAX_STALL_INTERVALS: u16 = 255;
 
 /// Run the agent: a member of a cluster, which the other subcommands talk to
 ///
-/// It also broadcasts the lines of its standard input, and prints those that it receives.
+/// The agent also broadcasts each line of its standard input, and prints the broadcasts that it receives.
 ///
 /// Each setting has an environment variable, such as RUMORMILL_DATA_DIR; commas separate the items of a list.
 ///
@@ -55,9 +56,9 @@ const MAX_STALL_INTERVALS: u16 = 255;
 pub(crate) struct Arguments {
     /// Read settings from a TOML file
     ///
-    /// Its keys are the flags under the headings below, with _ instead of -; one that may be repeated is a list.
+    /// The keys of the file are the flags under the headings below, with _ instead of -. A flag that may be repeated takes a list.
     ///
-    /// Its tables `[[handler]]` name programs that handle queries, topics, keys and membership events.
+    /// Each `[[handler]]` table names a program that handles queries, topics, keys or membership events.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Validate the settings and the files that they name, and exit
@@ -444,5 +445,5 @@ fn name(name: Option<&str>) -> Result<String> {
 fn tags(tags: &[String]) -> Result<BTreeMap<String, String>> {
     let split =
         |tag: &String| parse::tag(tag).map_err(|advice| anyhow!("{tag:?} is not a tag; {advice}"));
-    parse::by_key(&tags.iter().map(split).collect::<Result<Vec<_>>>()?)
+    by_key(&tags.iter().map(split).collect::<Result<Vec<_>>>()?)
 }

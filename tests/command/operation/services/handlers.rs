@@ -185,11 +185,14 @@ fn handlers_beyond_the_loopback_need_a_key() {
     let settings = nodes.configure("a", &handler("prefix = ''", ""));
     // An address for documentation, which no host has.
     let run = ["run", "--config", &settings, "--bind", "192.0.2.1:7101"];
-    assert!(nodes.ask(&run, "").error().contains("handlers and no key"));
+    assert!(nodes.ask(&run, "").error().contains("accepts unencrypted traffic"));
     for address in ["2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:7101"] {
         let check = [&run[..3], &["--check-config", "--bind", "[::1]:0", "--advertise", address]];
         let refused = nodes.ask(&check.concat(), "");
-        assert!(refused.code == Some(2) && refused.err.contains("and no key"), "{refused:?}");
+        assert!(
+            refused.code == Some(2) && refused.err.contains("accepts unencrypted traffic"),
+            "{refused:?}"
+        );
     }
     let mut check = nodes.command(&run);
     check.arg("--check-config").env("RUMORMILL_KEY", "ab".repeat(32));

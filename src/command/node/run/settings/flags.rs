@@ -30,7 +30,7 @@ const HTTP: &str = "HTTP";
 const DIAGNOSTICS: &str = "Logs and diagnostics";
 const OVERLAY: &str = "Partial view";
 const SEARCH: &str = "Search";
-const EARLIER: &str = "Earlier names (give a setting by only one)";
+const EARLIER: &str = "Earlier names (use either the earlier or the current name)";
 
 /// The settings that can be given by a flag, by a variable or in the file.
 #[derive(Clone, Args, Serialize, Deserialize, Default)]
@@ -47,7 +47,7 @@ pub(super) struct Flags {
     ///
     /// An IP address with or without a port, an interface, or a subnet.
     ///
-    /// The default is that of --bind; for a wildcard, the address that leads to the seeds, or the only one.
+    /// The default is the address of --bind. If that is a wildcard, the node chooses the address with a route to the seeds, or the host's only address.
     #[arg(long, value_name = "ADDRESS", help_heading = CLUSTER)]
     pub(super) advertise: Option<String>,
     /// A seed: a node through which to join; may be repeated
@@ -62,18 +62,22 @@ pub(super) struct Flags {
     /// At most 32 bytes. Messages of other clusters are ignored.
     #[arg(long, value_name = "NAME", help_heading = CLUSTER)]
     pub(super) label: Option<String>,
-    /// How many members the cluster should have, up to 5000
+    /// The number of members that the cluster should have, up to 5000
     ///
-    /// A confirmation then needs a majority of it, or with `send --all` a member list of this size.
+    /// The node refuses confirmed messages and writes until it sees a majority of this number.
+    ///
+    /// A confirmation with --all needs at least this many members on the member list.
     #[arg(long, value_name = "NODES", value_parser = readers::members::flag)]
     #[arg(help_heading = CLUSTER)]
     #[serde(default, deserialize_with = "readers::members::file")]
     pub(super) expected_size: Option<u32>,
-    /// How long a failed member counts for confirmations, such as 5m [default: 7200 probe intervals]
+    /// How long a failed member stays on the member list, such as 5m [default: 7200 probe intervals]
     ///
-    /// From 60 to 65535 probe intervals; not for --overlay.
+    /// Confirmations with --all wait for a failed member as long as it is listed.
     ///
-    /// A time below the default runs only while the node sees a majority, and then applies on all nodes.
+    /// The time must be from 60 to 65535 probe intervals. The setting does not apply with --overlay.
+    ///
+    /// If the time is shorter than the default, the timer runs only while this node sees a majority. When that timer expires, all nodes forget the member.
     #[arg(long, value_name = "TIME", value_parser = readers::duration::flag)]
     #[arg(help_heading = CLUSTER, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::duration::file", serialize_with = "seconds")]
@@ -118,9 +122,11 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::pacing::file", serialize_with = "seconds")]
     pub(super) pacing_interval: Option<Duration>,
-    /// Start without the broadcasts that were sent before the node had joined
+    /// Skip the broadcasts that were sent before this node joined
     ///
-    /// It does not print them, and no confirmation counts it for them.
+    /// By default, a new node receives the earlier broadcasts that other members still store.
+    ///
+    /// With this flag, the node neither prints nor confirms those broadcasts.
     #[arg(long, help_heading = NODE, hide_short_help = true)]
     #[serde(default)]
     pub(super) skip_history: bool,
@@ -134,26 +140,26 @@ pub(super) struct Flags {
     pub(super) key_file: Option<PathBuf>,
     /// How a node with a key uses it [default: require]
     ///
-    /// To encrypt a running cluster, give all nodes each stage before the next.
+    /// To encrypt a running cluster, go through the stages in order. Finish each stage on all nodes before you begin the next.
     #[arg(long, value_name = "STAGE", value_parser = stages())]
     #[arg(help_heading = ENCRYPTION, hide_short_help = true)]
     pub(super) encryption: Option<Encryption>,
     /// Whether a node with a key uses the Noise key exchange [default: prefer]
     ///
-    /// The key then does not open recorded traffic.
+    /// With forward secrecy, a leaked cluster key cannot decrypt traffic that was recorded earlier.
     #[arg(long, value_name = "MODE", value_parser = secrecy_modes())]
     #[arg(help_heading = ENCRYPTION, hide_short_help = true)]
     pub(super) forward_secrecy: Option<ForwardSecrecy>,
 
     /// Use mutual TLS over TCP, with the certificate and its intermediate CAs in this PEM file
     ///
-    /// It needs --tls-key, --tls-ca and --tls-name. The files are read again when they change.
+    /// Mutual TLS also needs --tls-key, --tls-ca and --tls-name. The files are read again when they change.
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     pub(super) tls_cert: Option<PathBuf>,
-    /// Its private key
+    /// The PEM file with the private key of the certificate
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     pub(super) tls_key: Option<PathBuf>,
-    /// The CAs to trust
+    /// The PEM file with the certificates of the trusted CAs
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     pub(super) tls_ca: Option<PathBuf>,
     /// The DNS name or SPIFFE URI that every certificate needs; may be repeated
@@ -164,19 +170,19 @@ pub(super) struct Flags {
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     pub(super) tls_crl: Option<PathBuf>,
 
-    /// What carries the traffic; must be the same on all nodes [default: udp]
+    /// The transport between nodes; must be the same on all nodes [default: udp]
     #[arg(long, value_name = "PROTOCOL", value_parser = transports())]
     #[arg(help_heading = NETWORK, hide_short_help = true)]
     pub(super) transport: Option<Transport>,
     /// The timing [default: local]
     ///
-    /// It sets the probe interval and the timeouts of failure detection, and may differ between nodes.
+    /// A preset sets the probe interval and the timeouts of failure detection, and may differ between nodes.
     #[arg(long, value_name = "NETWORK", value_parser = presets())]
     #[arg(help_heading = NETWORK)]
     pub(super) preset: Option<Preset>,
     /// How often to probe a member [default: 1s, or as in --preset]
     ///
-    /// With --overlay, it probes all neighbours, and gets no size estimate if others probe more often.
+    /// With --overlay, the node probes all its neighbours at this interval. It cannot estimate the cluster size if other nodes probe more often.
     #[arg(long, value_name = "TIME", value_parser = readers::interval::flag)]
     #[arg(help_heading = NETWORK)]
     #[serde(default, deserialize_with = "readers::interval::file", serialize_with = "seconds")]
@@ -188,9 +194,9 @@ pub(super) struct Flags {
     pub(super) gossip_interval: Option<Duration>,
     /// How long to wait for a stalled member [default: 10 gossip intervals]
     ///
-    /// A sender waits this long for a member that does not answer or read, and a node for a missing message.
+    /// A sender waits this long for a member that does not answer or read. A receiver waits this long for a missing message.
     ///
-    /// It is rounded up to gossip intervals, and may have at most 255.
+    /// The time is rounded up to whole gossip intervals. The maximum is 255 intervals.
     #[arg(long, value_name = "TIME", value_parser = readers::interval::flag)]
     #[arg(help_heading = NETWORK)]
     #[serde(default, deserialize_with = "readers::interval::file", serialize_with = "seconds")]
@@ -213,7 +219,7 @@ pub(super) struct Flags {
     pub(super) http: Option<Seed>,
     /// A file with the bearer token
     ///
-    /// Messages and writes always need it. Unless --http is a loopback address, so does all but the health probes.
+    /// Messages and writes always need the token. Reads need it unless --http is a loopback address. Health probes never need it.
     #[arg(long, value_name = "FILE", help_heading = HTTP)]
     pub(super) http_token_file: Option<PathBuf>,
     /// Require the token for all requests but the health probes, also on a loopback address; use it behind a proxy
@@ -228,13 +234,13 @@ pub(super) struct Flags {
     /// Serve HTTPS, with the certificate and its intermediate CAs in this PEM file
     #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
     pub(super) http_tls_cert: Option<PathBuf>,
-    /// Its private key
+    /// The PEM file with the private key of the certificate
     #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
     pub(super) http_tls_key: Option<PathBuf>,
 
     /// error, warn, info, debug or trace [default: warn]
     ///
-    /// It may also be a filter by target. With --log-format, the default is info.
+    /// The level may also be a filter by target, such as warn,rumormill_tokio=debug. With --log-format, the default is info.
     #[arg(long, value_name = "LEVEL", help_heading = DIAGNOSTICS)]
     pub(super) log_level: Option<String>,
     /// Log with timestamps and levels

@@ -66,7 +66,7 @@ pub(super) fn read(
 pub(super) fn check_unencrypted(addresses: impl IntoIterator<Item = SocketAddr>) -> Result<()> {
     match addresses.into_iter().find(|address| !address.ip().to_canonical().is_loopback()) {
         Some(address) => bail!(
-            "the node has handlers and no key that it requires, so any host that reaches {address} could run them; create a key with \
+            "the node has handlers but accepts unencrypted traffic, so any host that reaches {address} could run them; create a key with \
              `rumormill keygen`, give it to all nodes with --key-file, and leave --encryption at `require`"
         ),
         None => Ok(()),
