@@ -2,6 +2,7 @@
 
 use rumormill_core::{Epoch, SocketPeer};
 use rumormill_tokio::Key;
+use rumormill_tokio::cluster::testing::Link;
 use rumormill_tokio::cluster::{
     All, Cluster, ClusterBuilder, Endpoint, Event, MemoryNetwork, Transport,
 };
@@ -71,6 +72,28 @@ async fn the_default_of_max_datagram_stays_within_a_memory_limit() -> Result {
             config.streams(),
             "the limits of broadcast are those of UDP"
         );
+    }
+    Ok(())
+}
+
+/// A datagram of the full length would occupy the slow link for a second.
+#[tokio::test(start_paused = true)]
+async fn datagrams_are_long_only_on_a_fast_link() -> Result {
+    for (bits_per_second, writes, expected) in
+        [(128_000, 1, 500..2000), (1 << 30, 10, 8000..16_000)]
+    {
+        let network = MemoryNetwork::new(1);
+        let one = tcp().network(&network).join().await?;
+        let two = tcp().network(&network).seed(one.address()).join().await?;
+        until(|| one.members().len() == 2).await;
+        network.set_link(one.address(), Link::default().rate(bits_per_second).queue(secs(5)));
+        for round in 0..writes {
+            let write = one.map().put("key", vec![round; 300_000]).confirmed_by(All);
+            assert_eq!(write.timeout(secs(120)).await?.reach().have, 2);
+        }
+        assert!(two.map().get("key").is_some());
+        let mean = network.bytes_sent(one.address()) / one.metrics().counters.outgoing.sent;
+        assert!(expected.contains(&mean), "{mean} bytes at {bits_per_second} bit/s");
     }
     Ok(())
 }

@@ -11,6 +11,10 @@
 //! seconds. The controller therefore also reacts to queueing delay: moderate delay pauses slow
 //! start, and high delay halves the window. Delay that persists at a small window has another
 //! cause, such as a new route, and becomes the new baseline.
+//!
+//! Over TCP, datagrams may be so long that a single one occupies a slow link for seconds. Their
+//! length therefore starts small, and follows the window. A loss does not shorten them, since that
+//! would hide an MTU black hole from its detection.
 
 use core::time::Duration;
 
@@ -34,8 +38,16 @@ const DRAINED: usize = 4;
 /// several.
 const DATAGRAM: usize = 1500;
 
+/// Datagrams that fit into a jumbo frame of this many bytes are never shortened.
+const JUMBO_FRAME: usize = 9216;
+
+/// Longer datagrams are shortened until the window holds this many.
+const PER_WINDOW: usize = 8;
+
 pub(super) struct Congestion {
     datagram: usize,
+    /// The largest window that a loss has reduced, since the path last showed a long delay.
+    window_before_loss: usize,
     /// The congestion window, in bytes.
     window: usize,
     slow_start_threshold: usize,
@@ -59,6 +71,7 @@ impl Congestion {
         let datagram = max_datagram.min(DATAGRAM);
         Self {
             datagram,
+            window_before_loss: 0,
             window: INITIAL * datagram,
             slow_start_threshold: usize::MAX,
             acknowledged: 0,
@@ -74,6 +87,14 @@ impl Congestion {
     pub(super) fn release(&self, in_flight: usize, rtt: Duration) -> Option<Duration> {
         let burst = self.time_for(INITIAL * self.datagram, rtt).max(2 * GRANULARITY);
         (in_flight < self.window).then(|| self.idle_at.saturating_sub(burst))
+    }
+
+    /// The length in bytes that the next packet may have, if the configured maximum is `limit`.
+    pub(super) fn packet_limit(&self, limit: usize) -> usize {
+        if limit <= JUMBO_FRAME {
+            return limit;
+        }
+        (self.window.max(self.window_before_loss) / PER_WINDOW).clamp(DATAGRAM, limit)
     }
 
     pub(super) fn on_sent(&mut self, now: Duration, bytes: usize, rtt: Duration) {
@@ -106,6 +127,7 @@ impl Congestion {
     /// Handles the loss of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_lost(&mut self, serial: u64, next: u64) {
         if serial >= self.recovery {
+            self.window_before_loss = self.window_before_loss.max(self.window);
             self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
             (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
             self.recovery = next;
@@ -123,6 +145,7 @@ impl Congestion {
         if self.queue_delay > MAX_QUEUE {
             let drained = self.window.min(DRAINED * self.datagram);
             (self.window, self.draining) = ((self.window / 2).max(drained), next);
+            self.window_before_loss = 0;
             // So small a window cannot fill a queue, so the delay has another cause.
             if self.window == drained {
                 self.accepted_delay = delay;
@@ -134,6 +157,7 @@ impl Congestion {
     pub(super) fn on_persistent_congestion(&mut self) {
         self.slow_start_threshold = self.slow_start_threshold.min(self.window).max(self.window / 2);
         self.window = MINIMUM * self.datagram;
+        self.window_before_loss = 0;
     }
 
     /// The time that sending `bytes` takes at the pacing rate. That rate is 2 windows per round

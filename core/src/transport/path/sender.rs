@@ -194,6 +194,7 @@ impl Sender {
         limit: usize,
         scratch: &mut Scratch,
     ) -> Option<Packet> {
+        let limit = self.congestion.packet_limit(limit);
         // Reserve space for the part of the header that grows with the number of chunks in flight.
         // Full packets then all have the same length, and can be sent as a batch.
         let limit = self.chunk_limit(now, limit) - self.buffer.floor_overhead();
