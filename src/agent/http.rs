@@ -1,5 +1,7 @@
 //! The HTTP server of a node: health probes, metrics, a status page, and the services of the cluster.
 
+mod admission;
+mod client;
 mod conditions;
 mod connection;
 mod dispatch;

@@ -145,6 +145,27 @@ impl Cluster {
     }
 }
 
+impl Responding {
+    /// Replaces the guarded handler, whose running queries go on. Returns `false`, and changes
+    /// nothing, if the application has replaced or removed that handler.
+    pub fn replace<F>(&mut self, handler: impl Fn(Query) -> F + Send + Sync + 'static) -> bool
+    where
+        F: Future<Output = Result<Bytes, HandlerError>> + Send + 'static,
+    {
+        // The former handler ends up in this variable, which is dropped after the lock.
+        let mut handler = boxed(handler);
+        let mut state = self.shared.lock();
+        match state.handlers.get_mut(&self.name) {
+            Some(current) if Arc::downgrade(current).ptr_eq(&self.handler) => {
+                self.handler = Arc::downgrade(&handler);
+                std::mem::swap(current, &mut handler);
+                true
+            }
+            _ => false,
+        }
+    }
+}
+
 impl Drop for Responding {
     fn drop(&mut self) {
         let _former = self.shared.update(|state, _| {

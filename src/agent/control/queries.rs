@@ -1,18 +1,18 @@
 //! Streams the replies to a query to a local client. The node fetches long replies only as fast as
 //! the client reads.
 
-use tokio::io::AsyncWriteExt;
-
 use super::Client;
 use crate::agent::protocol::freshness::Staleness;
 use crate::agent::protocol::line;
 use crate::agent::protocol::queries::Progress;
 use crate::agent::service::Result;
 use crate::agent::service::queries::RunningQuery;
+use crate::agent::service::slots::Slot;
 
 impl Client {
     pub(super) async fn pass_on_replies(
         &mut self,
+        slot: &Slot,
         RunningQuery { mut replies, failed }: RunningQuery,
     ) -> Result<()> {
         loop {
@@ -21,9 +21,9 @@ impl Client {
                 gone = self.has_gone() => return gone,
             };
             let Some(reply) = reply else { break };
-            self.output.write_all(line(&Progress::Reply(reply.into())).as_bytes()).await?;
+            self.write_part(slot, &line(&Progress::Reply(reply.into()))).await?;
         }
         let end = Progress::EndOfReplies { failed, stale: Staleness::of(replies.freshness()) };
-        Ok(self.output.write_all(line(&end).as_bytes()).await?)
+        self.write_part(slot, &line(&end)).await
     }
 }

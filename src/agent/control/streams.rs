@@ -1,6 +1,6 @@
 //! Streams lists, watches and subscriptions to a local client.
 //!
-//! A stream waits for a slow client without a timeout. While it waits, a watch of the map keeps
+//! An endless stream waits for a slow client without a timeout. Meanwhile, a watch of the map keeps
 //! only the latest value of each key. For a topic subscription, the publishers either wait too, or
 //! drop messages, which the client sees as a gap.
 
@@ -13,6 +13,7 @@ use super::Client;
 use crate::agent::protocol::freshness::MapMark;
 use crate::agent::protocol::line;
 use crate::agent::protocol::map::Change;
+use crate::agent::service::slots::Slot;
 use crate::agent::service::stream::{List, Source};
 use crate::agent::service::subscription::Deliveries;
 use crate::agent::service::watch::Changes;
@@ -30,6 +31,7 @@ const SUBSCRIPTION_BUFFER: usize = 1 << 13;
 impl Client {
     pub(super) async fn list(
         &mut self,
+        slot: &Slot,
         service: &Service,
         prefix: &str,
         mark: MapMark,
@@ -38,8 +40,11 @@ impl Client {
         let end = iter::once_with(move || Change::EndOfSnapshot(node.closing_mark(mark)));
         let items = service.cluster.map().list(prefix).map(|item| Change::Put(item.into()));
         let mut list = List(items.chain(end).map(|change| line(&change)));
-        while self.write_batch(service, &mut list).await? {}
-        Ok(())
+        loop {
+            service.turn().await;
+            let Some(lines) = list.batch() else { return Ok(()) };
+            self.write_part(slot, &lines).await?;
+        }
     }
 
     pub(super) async fn watch(&mut self, service: &Service, changes: Changes) -> Result<()> {

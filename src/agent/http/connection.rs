@@ -30,7 +30,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use hyper::body::{Body, Incoming};
-use hyper::header::{CONNECTION, HeaderValue};
+use hyper::header::{CONNECTION, HeaderValue, RETRY_AFTER};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{StatusCode, Version};
@@ -39,6 +39,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, copy, sink};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
+use super::client::Client;
 use super::dispatch::respond;
 use super::exchange::Upload;
 use super::guard::{Grant, Guard};
@@ -91,7 +92,7 @@ struct Socket<'a, S> {
 
 pub(super) async fn serve(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
-    client: SocketAddr,
+    client: &Client,
     slot: &Slot,
     guard: &Guard,
     service: &Service,
@@ -105,11 +106,14 @@ pub(super) async fn serve(
         async move {
             let mut response = tokio::select! {
                 biased;
-                response = respond(request, slot, guard, service) => response,
+                response = respond(request, client, slot, guard, service) => response,
                 response = progress.give_up() => response,
             };
             if wants_problem {
                 problem::convert(&mut response);
+            }
+            if response.status() == StatusCode::SERVICE_UNAVAILABLE {
+                response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
             }
             *response.version_mut() = version;
             progress.begin_response(&mut response, has_body, slot);
@@ -120,6 +124,7 @@ pub(super) async fn serve(
     });
     let mut server = http1::Builder::new();
     server.header_read_timeout(None).max_buf_size(LONGEST_HEAD).max_headers(MOST_HEADERS);
+    let client = client.address;
     let socket = TokioIo::new(Socket { stream: &mut stream, progress, client, slot, stall: None });
     let ended = tokio::select! {
         biased;

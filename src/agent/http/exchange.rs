@@ -93,6 +93,11 @@ impl Upload {
         Self { body, input_ended, grant: Grant::default() }
     }
 
+    /// The length of the body, unless the body is chunked.
+    pub(super) fn length(&self) -> Option<u64> {
+        self.body.size_hint().exact()
+    }
+
     /// Ties the upload to an access permission, so that it fails if the token is replaced before
     /// the body is complete.
     pub(super) fn under(self, grant: Grant) -> Self {

@@ -2,12 +2,12 @@
 //! limits as the connection's first request.
 
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
 
 use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::client::Client;
 use super::connection::{self, LINGER};
 use super::guard::Guard;
 use crate::agent::service::slots::Slot;
@@ -20,7 +20,7 @@ const USE_HTTPS: &[u8] =
 pub(super) async fn serve(
     certificate: &ServerCertificate,
     mut stream: TcpStream,
-    client: SocketAddr,
+    client: &Client,
     slot: &Slot,
     guard: &Guard,
     service: &Service,
@@ -37,7 +37,7 @@ pub(super) async fn serve(
     match secured {
         Ok(stream) => connection::serve(stream, client, slot, guard, service).await,
         Err(error) if error.kind() == ErrorKind::InvalidData => {
-            tracing::debug!(%client, %error, "refused an HTTPS client");
+            tracing::debug!(client = %client.address, %error, "refused an HTTPS client");
             count_refused();
         }
         Err(_gone) => {}

@@ -10,7 +10,9 @@ use crate::agent::protocol::freshness::Staleness;
 use crate::agent::protocol::gauges::Collect;
 use crate::agent::protocol::line;
 use crate::agent::protocol::queries::{Answer, Query, Reply};
+use crate::agent::service::presence::Presence;
 use crate::agent::service::queries::{QueryError, RunningQuery};
+use crate::agent::service::responding::RespondError;
 use crate::agent::service::stream::Source;
 use crate::cluster::MAX_MESSAGE;
 
@@ -36,16 +38,10 @@ impl Exchange {
     }
 
     /// `GET /respond/NAME`: the queries for the client to answer, as server-sent events.
-    pub(super) fn respond(self, name: &str) -> Result<Response, Failure> {
+    pub(super) fn respond(mut self, name: String, presence: Presence) -> Result<Response, Failure> {
+        let takes_over = self.query.flag("take_over")?;
         self.query.finish()?;
-        let Some(queries) = self.service.respond(name)? else {
-            let reason = format!(
-                "the query `{name}` has a handler on this node, a configured one or another client; stop that, or choose \
-                 another name"
-            );
-            return Err(Failure::new(StatusCode::CONFLICT, reason));
-        };
-        Ok(stream(EVENTS, queries, self.service))
+        Ok(stream(EVENTS, self.service.respond(name, takes_over, presence)?, self.service))
     }
 
     pub(super) async fn reply(mut self, id: &str, body: Upload) -> Result<Response, Failure> {
@@ -53,11 +49,8 @@ impl Exchange {
         self.query.finish()?;
         let body = read(body, MAX_MESSAGE).await?;
         let reply = if is_error { Err(String::from_utf8_lossy(&body).into()) } else { Ok(body) };
-        if !self.service.reply(id, reply) {
-            let reason =
-                "no such query is open: it is answered, has timed out, or its stream has ended";
-            return Err(Failure::new(StatusCode::NOT_FOUND, reason.into()));
-        }
+        let replied = self.service.reply(id, reply);
+        replied.map_err(|error| Failure::new(StatusCode::NOT_FOUND, error.to_string()))?;
         Ok(json(&json!({})))
     }
 
@@ -90,6 +83,15 @@ impl Source for Document {
 
     fn batch(&mut self) -> Option<String> {
         self.unsent.take()
+    }
+}
+
+impl From<RespondError> for Failure {
+    fn from(error: RespondError) -> Self {
+        match error {
+            RespondError::Refused(error) => error.into(),
+            conflict => Self::new(StatusCode::CONFLICT, conflict.to_string()),
+        }
     }
 }
 

@@ -4,7 +4,6 @@
 use hyper::Method;
 
 use super::guard::Access;
-use crate::agent::service::slots::Kind;
 
 /// The methods of a path that only reads.
 const READ: &str = "GET, HEAD";
@@ -40,7 +39,7 @@ pub(super) const ROUTES: &[(&str, Route)] = &[
     ("gauges/", Route::Gauge),
 ];
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Route {
     Live,
     Ready,
@@ -97,23 +96,6 @@ impl Route {
             Self::List if method != Method::DELETE => Access::Read,
             _ if self.methods() == READ => Access::Read,
             _ => Access::Change,
-        }
-    }
-
-    pub(super) fn kind(self) -> Kind {
-        match self {
-            Self::Live
-            | Self::Ready
-            | Self::Page
-            | Self::Metrics
-            | Self::Status
-            | Self::Members
-            | Self::Owners => Kind::Immediate,
-            Self::Updates | Self::Events | Self::Watch | Self::Subscribe | Self::Respond => {
-                Kind::Stream
-            }
-            Self::Reply => Kind::Reply,
-            _ => Kind::Operation,
         }
     }
 }

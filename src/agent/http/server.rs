@@ -9,12 +9,13 @@ use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
+use super::client::Client;
 use super::connection;
 use super::guard::{Guard, Token};
 use crate::Cluster;
 use crate::agent::service::Service;
 use crate::agent::service::accept::back_off;
-use crate::agent::service::slots::Slots;
+use crate::agent::service::slots::{Slot, Slots};
 use crate::agent::service::throttle::Throttle;
 #[cfg(feature = "tls")]
 use crate::cluster::tls::ServerCertificate;
@@ -81,8 +82,8 @@ pub enum HttpError {
 /// node stops. On a loopback address, any local user can read the map, broadcasts and topics, unless the options
 /// [require the token](HttpOptions::require_token).
 ///
-/// The process's limit of open files should be at least 2,560. With a lower limit, the server
-/// admits fewer watchers and subscribers.
+/// The process's limit of open files should be at least 4,096. With a lower limit, the server
+/// admits fewer clients.
 ///
 /// # Errors
 /// If the address cannot be bound, or reads need a [token](HttpOptions::token) and there is none.
@@ -183,32 +184,33 @@ impl HttpListener {
         let warnings = Throttle::default();
         loop {
             match self.listener.accept().await {
-                Ok((client, from)) => {
-                    if let Err(error) = tune(&client) {
+                Ok((stream, from)) => {
+                    if let Err(error) = tune(&stream) {
                         tracing::debug!(%error, "cannot set the options of a connection");
                     }
-                    let slot = self.server.slots.acquire().await;
+                    let local = stream.local_addr().unwrap_or(self.server.address);
+                    let (client, slot) = (Client::new(from), self.server.slots.acquire().await);
                     let (guard, service) = (Arc::clone(&self.server.guard), service.clone());
                     tokio::spawn(async move {
-                        #[cfg(feature = "tls")]
-                        if let Some(certificate) = &service.https {
-                            return super::https::serve(
-                                certificate,
-                                client,
-                                from,
-                                &slot,
-                                &guard,
-                                &service,
-                            )
-                            .await;
+                        tokio::select! {
+                            biased;
+                            () = serve(stream, &client, &slot, &guard, &service) => {}
+                            never = client.monitor(local) => match never {},
                         }
-                        connection::serve(client, from, &slot, &guard, &service).await;
                     });
                 }
                 Err(error) => back_off("the HTTP server", error, &warnings).await,
             }
         }
     }
+}
+
+async fn serve(stream: TcpStream, client: &Client, slot: &Slot, guard: &Guard, service: &Service) {
+    #[cfg(feature = "tls")]
+    if let Some(certificate) = &service.https {
+        return super::https::serve(certificate, stream, client, slot, guard, service).await;
+    }
+    connection::serve(stream, client, slot, guard, service).await;
 }
 
 /// Limits the unsent data of a socket, and disables Nagle's algorithm.
@@ -226,7 +228,7 @@ impl HttpServer {
         Self {
             address,
             guard: Arc::new(guard),
-            slots: Slots::new(GRACE),
+            slots: Slots::for_http(GRACE),
             listening: watch::Sender::new(()),
             #[cfg(feature = "tls")]
             certificate: None,

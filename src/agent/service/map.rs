@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
+use super::Service;
 use super::freshness::StaleRead;
-use super::{SENDERS, Service};
 use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
 use crate::agent::protocol::map::{Entry, Get, Lookup, Put, Written};
@@ -20,8 +20,6 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// Why a write was not made.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum WriteFailure {
-    #[error("{SENDERS} other clients wait, so the write was not made; try again later")]
-    Busy,
     #[error("{0}")]
     Invalid(String),
     #[error("nothing was imported: {0}")]
@@ -79,7 +77,6 @@ impl Service {
         writes: impl ExactSizeIterator<Item = Write>,
         wanted: Option<&Confirmation>,
     ) -> Result<Written, WriteFailure> {
-        let _slot = self.admit_sender().or(Err(WriteFailure::Busy))?;
         wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(WriteFailure::Invalid)?;
         let (count, mut proof) = (writes.len(), None);
         for (made, write) in writes.enumerate() {

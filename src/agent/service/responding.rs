@@ -1,7 +1,11 @@
 //! Lets a client act as a query handler. The client receives queries on a stream, and sends each
 //! reply in a separate request.
+//!
+//! A new client can take a name over from another client. New queries then go to the new client.
+//! The former client's stream ends once its open queries are answered or have timed out.
 
 use std::collections::BTreeMap;
+use std::ops::Not;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -9,6 +13,7 @@ use serde::Serialize;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+use super::presence::Presence;
 use super::stream::{Framing, Source};
 use super::{Result, Service, lock};
 use crate::agent::protocol::data::Data;
@@ -18,27 +23,49 @@ use crate::cluster::ServiceError;
 use crate::cluster::queries::{Query, Responding};
 
 const GONE: &str = "the client that handles the query has disconnected";
+const UNREACHABLE: &str = "the host of the client that handles the query is unreachable";
 
-/// The queries that await a client's reply, by id. The node limits how many can be open.
+/// The clients that currently get the queries, by the query's name.
 #[derive(Default)]
-pub(super) struct OpenQueries {
-    replies: BTreeMap<String, oneshot::Sender<Result<Bytes>>>,
-    issued: u64,
+pub(super) struct Responders {
+    current: BTreeMap<String, Responder>,
+    /// The number of the newest stream.
+    streams: u64,
 }
 
-/// A guard that removes its query from `OpenQueries` on drop.
-struct Open {
-    all: Arc<Mutex<OpenQueries>>,
-    id: String,
+struct Responder {
+    handler: Responding,
+    stream: u64,
+    presence: Presence,
+}
+
+/// Why a client cannot handle the queries of a name.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::agent) enum RespondError {
+    #[error(
+        "the query `{0}` has a handler on this node: another client; add the parameter take_over to \
+         replace that client, or choose another name"
+    )]
+    OtherClient(String),
+    #[error(
+        "the query `{0}` has a handler on this node, which a client cannot take over; remove that \
+         handler from the node's configuration or application, or choose another name"
+    )]
+    OwnHandler(String),
+    #[error(transparent)]
+    Refused(#[from] ServiceError),
 }
 
 /// The stream of queries with one name. Dropping it removes the handler, and fails the open
 /// queries.
 pub(in crate::agent) struct Queries {
-    /// The handler's registration. `None` once the stream has ended.
-    handler: Option<Responding>,
+    responders: Arc<Mutex<Responders>>,
+    name: String,
+    stream: u64,
+    /// The handler and each open query hold a sender, so the queue closes after the last of them.
     queue: mpsc::Receiver<Line>,
     next: Option<Line>,
+    has_ended: bool,
 }
 
 #[derive(Serialize)]
@@ -54,23 +81,47 @@ enum Line {
         payload: Data,
         within_ms: u64,
     },
-    /// The last line: the node has shut down, or its application has replaced the handler.
-    End,
+    /// The last line: the node has shut down, or the name has another handler.
+    End {
+        /// Whether another client has taken the name over.
+        #[serde(skip_serializing_if = "Not::not")]
+        replaced: bool,
+    },
 }
 
 impl Service {
-    /// Registers a client as the handler of a query. Returns `None` if the name already has a
-    /// handler.
-    pub(in crate::agent) fn respond(&self, name: &str) -> Result<Option<Queries>, ServiceError> {
-        let ((client, queue), service) = (mpsc::channel(1), self.clone());
-        let handle = move |query| service.clone().hand_over(query, client.clone());
-        let handler = self.cluster.try_respond(name, handle)?;
-        Ok(handler.map(|it| Queries { handler: Some(it), queue, next: Some(Line::Responding) }))
-    }
-
-    /// Passes a client's reply to the asker. Returns whether the query was still open.
-    pub(in crate::agent) fn reply(&self, id: &str, reply: Result<Bytes>) -> bool {
-        lock(&self.open_queries).replies.remove(id).is_some_and(|asker| asker.send(reply).is_ok())
+    /// Registers a client as the handler of a query. The client replaces another client if
+    /// `takes_over` is set, or if the other client is unreachable.
+    pub(in crate::agent) fn respond(
+        &self,
+        name: String,
+        takes_over: bool,
+        presence: Presence,
+    ) -> Result<Queries, RespondError> {
+        let ((client, queue), service, host) = (mpsc::channel(1), self.clone(), presence.clone());
+        let handle = move |query| {
+            unless_lost(host.clone(), service.clone().hand_over(query, client.clone()))
+        };
+        let mut responders = lock(&self.responders);
+        responders.streams += 1;
+        let stream = responders.streams;
+        if let Some(handler) = self.cluster.try_respond(&name, handle.clone())? {
+            responders.current.insert(name.clone(), Responder { handler, stream, presence });
+        } else {
+            let Some(current) = responders.current.get_mut(&name) else {
+                return Err(RespondError::OwnHandler(name));
+            };
+            if !takes_over && current.presence.is_reachable() {
+                return Err(RespondError::OtherClient(name));
+            }
+            if !current.handler.replace(handle) {
+                return Err(RespondError::OwnHandler(name));
+            }
+            (current.stream, current.presence) = (stream, presence);
+            tracing::info!("a new HTTP client has taken over the query `{name}`");
+        }
+        let (responders, next) = (Arc::clone(&self.responders), Some(Line::Responding));
+        Ok(Queries { responders, name, stream, queue, next, has_ended: false })
     }
 
     /// Sends a query to the client, and waits for its reply. The node cancels this future at the
@@ -90,28 +141,39 @@ impl Service {
             () = client.closed() => Err(GONE.into()),
         }
     }
+}
 
-    /// Assigns an id to a query. The id contains the node's epoch, which differs after a restart,
-    /// so a late reply cannot be mistaken for the reply to a new query.
-    fn open_query(&self, asker: oneshot::Sender<Result<Bytes>>) -> Open {
-        let mut open = lock(&self.open_queries);
-        open.issued += 1;
-        let id = format!("{}-{}", self.cluster.id().epoch().0, open.issued);
-        open.replies.insert(id.clone(), asker);
-        Open { all: Arc::clone(&self.open_queries), id }
+/// Waits for a client's reply, but fails as soon as the client's host is unreachable.
+async fn unless_lost(host: Presence, reply: impl Future<Output = Result<Bytes>>) -> Result<Bytes> {
+    tokio::select! {
+        biased;
+        () = host.lost() => Err(UNREACHABLE.into()),
+        reply = reply => reply,
     }
 }
 
-impl Drop for Open {
+impl Responders {
+    fn is_current(&self, queries: &Queries) -> bool {
+        self.current.get(&queries.name).is_some_and(|it| it.stream == queries.stream)
+    }
+}
+
+impl Drop for Queries {
     fn drop(&mut self) {
-        lock(&self.all).replies.remove(&self.id);
+        let mut responders = lock(&self.responders);
+        if responders.is_current(self) {
+            responders.current.remove(&self.name);
+        }
     }
 }
 
 impl Source for Queries {
     async fn ready(&mut self) {
-        if self.next.is_none() {
-            self.next = self.queue.recv().await.or_else(|| self.handler.take().map(|_| Line::End));
+        if self.next.is_none() && !self.has_ended {
+            let query = self.queue.recv().await;
+            self.has_ended = query.is_none();
+            let end = || Line::End { replaced: !lock(&self.responders).is_current(self) };
+            self.next = Some(query.unwrap_or_else(end));
         }
     }
 

@@ -3,13 +3,22 @@
 //! Each connection holds a slot from one of several pools. A new connection starts in the small
 //! pool of *arrivals*. A request that can take long moves its connection to another pool:
 //! *operations* for finite requests, or *streams* for requests that last until the client
-//! disconnects. The request is refused if that pool is full. Streams therefore cannot starve
-//! operations, and neither can starve a health probe.
+//! disconnects. Streams therefore cannot starve operations, and neither can starve a health probe.
+//!
+//! A stream is refused if its pool is full. An operation needs two permits. The first permit is for
+//! its connection, and is granted or refused at once. The second permit lets the operation run, and
+//! comes from the pool of its [`Class`]. The operation queues for that permit for a bounded time.
 //!
 //! A keep-alive connection also holds a slot in the `kept` pool. Between requests, it holds only
 //! that slot.
 
+pub(in crate::agent) mod descriptors;
+mod operation;
+mod pool;
+
+use std::array;
 use std::future::pending;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -18,13 +27,29 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::lock;
+use descriptors::{STREAMS, needed_descriptors, operation_limit, server_descriptors, stream_limit};
+use operation::Lane;
+pub(in crate::agent) use operation::{Class, Operation};
+use pool::{Held, Pool, acquire};
 
 /// The number of slots for new connections, per server. Further connections wait in the listen
 /// backlog.
 const ARRIVALS: usize = 64;
 
-/// The number of slots for operations, per server.
+/// The number of slots for new HTTP connections, if file descriptors are plentiful. An HTTP client
+/// may open its whole pool of connections before it sends a request on any of them.
+const HTTP_ARRIVALS: usize = 256;
+
+/// The number of common slots for the running operations of each class, per server.
 const OPERATIONS: usize = 128;
+
+/// How long an operation may queue for a slot. This is less than the five seconds after which many
+/// clients give up, so that they learn the reason.
+pub(in crate::agent) const QUEUE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How long an eager operation may go on after it was denied a slot. A request's body often arrives
+/// a little later than its head.
+const EAGER_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The number of slots, per server, for connections that have sent their last response and wait for
 /// the client to close.
@@ -34,20 +59,10 @@ const CLOSING: usize = 64;
 /// them. A connection is kept alive only while streams leave some of their descriptors unused.
 const KEPT: usize = 128;
 
-/// The number of slots for streams. This limit is process-wide, like the limit on file descriptors.
-const STREAMS: u64 = 2048;
-
-/// The number of file descriptors that streams may not use. They are reserved for the node, and for
-/// the other pools of the HTTP server and the control socket.
-const RESERVED: u64 = 512;
-
 /// How long the clients of a stopped node have to read their last events.
 const LINGER: Duration = Duration::from_secs(1);
 
 static OPEN_STREAMS: AtomicU64 = AtomicU64::new(0);
-
-/// The file descriptors that the node needs for its own connections.
-static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
 /// How long a request can take.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,19 +70,23 @@ pub(in crate::agent) enum Kind {
     /// A request that the node answers from its own state.
     Immediate,
     /// A finite request, which may wait for other members or for the client.
-    Operation,
+    Operation(Operation),
     /// A request that lasts until the client disconnects.
     Stream,
-    /// A client's reply to a query. If all operation slots are taken, it uses a stream slot. This
-    /// avoids a deadlock, since the queries in those slots may be waiting for this very reply.
-    Reply,
 }
 
 /// The limit that a request would exceed.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum Full {
-    #[error("the limit of {OPERATIONS} operations in progress is reached; try again later")]
-    Operations,
+    #[error(
+        "the limit of {OPERATIONS} {} in progress is reached, so nothing was done; try again later",
+        .0.plural()
+    )]
+    Operations(Class),
+    #[error(
+        "too many requests are waiting, so nothing was done; try again later, with fewer at once"
+    )]
+    Queue,
     #[error("the limit of {STREAMS} streams is reached; close some, or use another node")]
     Streams,
     #[error(
@@ -80,17 +99,21 @@ pub(in crate::agent) enum Full {
 /// The slots of one server.
 #[derive(Clone, Debug)]
 pub(in crate::agent) struct Slots {
-    pools: Pools,
+    pools: Arc<Pools>,
     /// Whether a new client is waiting for a slot. Each `Slot` holds a receiver of this channel.
     /// The channel therefore closes when the last client is gone, which is what `drain` waits for.
     has_waiter: watch::Sender<bool>,
     grace: Duration,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Pools {
     arrivals: Arc<Semaphore>,
-    operations: Arc<Semaphore>,
+    arrival_limit: usize,
+    /// The connections of all operations, whether these run or queue.
+    connections: Pool,
+    /// The running operations of each class.
+    running: [Pool; Class::COUNT],
     closing: Arc<Semaphore>,
     kept: Arc<Semaphore>,
 }
@@ -99,14 +122,14 @@ struct Pools {
 pub(in crate::agent) struct Slot {
     permit: Mutex<Permit>,
     kept: Mutex<Option<OwnedSemaphorePermit>>,
-    pools: Pools,
+    pools: Arc<Pools>,
     has_waiter: watch::Receiver<bool>,
     end_of_grace: Instant,
 }
 
 enum Permit {
     Arrival { _held: OwnedSemaphorePermit },
-    Operation { _held: OwnedSemaphorePermit },
+    Operation { _connection: Held, running: Option<(Class, Held)> },
     Stream { _held: StreamPermit },
     Closing { _held: OwnedSemaphorePermit },
     Kept,
@@ -116,23 +139,42 @@ struct StreamPermit;
 
 impl Slots {
     /// Creates the pools. A new client is not [evicted](Slot::evicted) within `grace`.
+    #[cfg(any(unix, test))]
     pub(in crate::agent) fn new(grace: Duration) -> Self {
-        let [arrivals, operations, closing, kept] =
-            [ARRIVALS, OPERATIONS, CLOSING, KEPT].map(Semaphore::new).map(Arc::new);
-        let pools = Pools { arrivals, operations, closing, kept };
+        Self::with_limits(grace, ARRIVALS, operation_limit(server_descriptors()))
+    }
+
+    /// Creates the pools of an HTTP server, which admits more new connections.
+    pub(in crate::agent) fn for_http(grace: Duration) -> Self {
+        let operations = operation_limit(server_descriptors());
+        Self::with_limits(grace, (operations / 4).clamp(ARRIVALS, HTTP_ARRIVALS), operations)
+    }
+
+    /// Creates pools that do not depend on the limit of open files.
+    #[cfg(test)]
+    pub(in crate::agent) fn with_connections(grace: Duration, operations: usize) -> Self {
+        Self::with_limits(grace, ARRIVALS, operations)
+    }
+
+    fn with_limits(grace: Duration, arrival_limit: usize, operations: usize) -> Self {
+        let [arrivals, closing, kept] =
+            [arrival_limit, CLOSING, KEPT].map(Semaphore::new).map(Arc::new);
+        let connections = Pool::new(operations - operations / 4, operations / 4);
+        let running = array::from_fn(|_| Pool::new(OPERATIONS, OPERATIONS / 4));
+        let pools =
+            Arc::new(Pools { arrivals, arrival_limit, connections, running, closing, kept });
         Self { pools, has_waiter: watch::Sender::new(false), grace }
     }
 
     /// Waits for a slot for a new client.
     pub(in crate::agent) async fn acquire(&self) -> Slot {
         self.has_waiter.send_replace(self.pools.arrivals.available_permits() == 0);
-        let held =
-            Arc::clone(&self.pools.arrivals).acquire_owned().await.expect("it is never closed");
+        let held = acquire(&self.pools.arrivals).await;
         self.has_waiter.send_replace(false);
         Slot {
             permit: Mutex::new(Permit::Arrival { _held: held }),
             kept: Mutex::default(),
-            pools: self.pools.clone(),
+            pools: Arc::clone(&self.pools),
             has_waiter: self.has_waiter.subscribe(),
             end_of_grace: Instant::now() + self.grace,
         }
@@ -145,27 +187,65 @@ impl Slots {
 }
 
 impl Slot {
-    /// Moves the connection to the pool for this kind of request. Fails if that pool is full.
-    pub(in crate::agent) fn admit(&self, kind: Kind) -> Result<(), Full> {
-        let mut permit = lock(&self.permit);
-        *permit = match (kind, &*permit) {
-            (Kind::Operation | Kind::Reply, Permit::Arrival { .. } | Permit::Kept) => {
-                match Arc::clone(&self.pools.operations).try_acquire_owned() {
-                    Ok(held) => Permit::Operation { _held: held },
-                    Err(_) if kind == Kind::Reply => {
-                        Permit::Stream { _held: StreamPermit::acquire()? }
-                    }
-                    Err(_) => return Err(Full::Operations),
-                }
-            }
-            (Kind::Stream, _) => {
-                let held = StreamPermit::acquire()?;
+    /// Moves the connection to the pool for this kind of request, and does the request's work. If
+    /// the request is refused, the work has had no effect.
+    pub(in crate::agent) async fn run<T>(
+        &self,
+        kind: Kind,
+        mut work: Pin<&mut impl Future<Output = T>>,
+    ) -> Result<T, Full> {
+        if !matches!(kind, Kind::Operation(Operation { is_eager: true, .. })) {
+            self.admit(kind).await?;
+            return Ok(work.await);
+        }
+        tokio::select! {
+            biased;
+            result = &mut work => Ok(result),
+            Err(full) = self.admit(kind) => timeout(EAGER_TIMEOUT, work).await.or(Err(full)),
+        }
+    }
+
+    async fn admit(&self, kind: Kind) -> Result<(), Full> {
+        match kind {
+            Kind::Immediate => {}
+            Kind::Operation(operation) => self.queue(operation).await?,
+            Kind::Stream => {
+                *lock(&self.permit) = Permit::Stream { _held: StreamPermit::acquire()? };
                 *lock(&self.kept) = None;
-                Permit::Stream { _held: held }
             }
-            _ => return Ok(()),
-        };
+        }
         Ok(())
+    }
+
+    /// Waits until an operation may run.
+    async fn queue(&self, Operation { class, lane, may_queue, .. }: Operation) -> Result<(), Full> {
+        self.take_connection(lane)?;
+        let pool = &self.pools.running[class as usize];
+        let held = match pool.try_acquire(lane) {
+            None if may_queue => timeout(QUEUE_TIMEOUT, pool.acquire(lane)).await.ok(),
+            held => held,
+        };
+        let held = held.ok_or(Full::Operations(class))?;
+        if let Permit::Operation { running, .. } = &mut *lock(&self.permit) {
+            *running = Some((class, held));
+        }
+        Ok(())
+    }
+
+    fn take_connection(&self, lane: Lane) -> Result<(), Full> {
+        let held = self.pools.connections.try_acquire(lane).ok_or(Full::Queue)?;
+        *lock(&self.permit) = Permit::Operation { _connection: held, running: None };
+        Ok(())
+    }
+
+    /// Ends an operation on a connection that stays open for further requests. The connection then
+    /// occupies neither a slot of a class, nor a slot from which a new client could evict it.
+    #[cfg(unix)]
+    pub(in crate::agent) fn end_operation(&self) {
+        if let Permit::Operation { running, .. } = &mut *lock(&self.permit) {
+            *running = None;
+        }
+        let _stays_in_its_pool = self.take_connection(Lane::of("idle"));
     }
 
     /// Tries to reserve a slot in the `kept` pool. Returns whether the connection may stay open
@@ -196,8 +276,13 @@ impl Slot {
     /// Whether the pool that this connection is in is more than three quarters full.
     pub(in crate::agent) fn is_scarce(&self) -> bool {
         match *lock(&self.permit) {
-            Permit::Arrival { .. } => self.pools.arrivals.available_permits() < ARRIVALS / 4,
-            Permit::Operation { .. } => self.pools.operations.available_permits() < OPERATIONS / 4,
+            Permit::Arrival { .. } => {
+                self.pools.arrivals.available_permits() < self.pools.arrival_limit / 4
+            }
+            Permit::Operation { ref running, .. } => {
+                let pool = running.as_ref().map(|(class, _)| &self.pools.running[*class as usize]);
+                pool.is_some_and(Pool::is_scarce) || self.pools.connections.is_scarce()
+            }
             Permit::Closing { .. } => self.pools.closing.available_permits() < CLOSING / 4,
             Permit::Kept => self.pools.kept.available_permits() < KEPT / 4,
             Permit::Stream { .. } => {
@@ -234,96 +319,41 @@ impl Drop for StreamPermit {
     }
 }
 
-fn needed_descriptors() -> u64 {
-    STREAMS + RESERVED + CONNECTIONS.load(Relaxed)
-}
-
-/// The number of file descriptors that the servers may use: the process's limit, minus those for
-/// the node's own connections. The servers always get at least a quarter of the limit.
-fn server_descriptors() -> u64 {
-    let all = descriptor_limit();
-    all.saturating_sub(CONNECTIONS.load(Relaxed)).max(all / 4)
-}
-
-fn stream_limit(descriptors: u64) -> u64 {
-    descriptors.saturating_sub(RESERVED).max(descriptors / 4).min(STREAMS)
-}
-
-#[cfg(unix)]
-#[allow(clippy::useless_conversion, reason = "the type depends on the platform")]
-fn descriptor_limit() -> u64 {
-    use nix::sys::resource::{Resource, getrlimit};
-    let limits = getrlimit(Resource::RLIMIT_NOFILE).ok();
-    limits.and_then(|(soft, _)| soft.try_into().ok()).unwrap_or(u64::MAX)
-}
-
-#[cfg(not(unix))]
-fn descriptor_limit() -> u64 {
-    u64::MAX
-}
-
-/// Raises the soft limit of open files so that all stream slots can be used, as far as the hard
-/// limit allows. The limit is raised no further than needed, because child processes inherit it.
-#[cfg(unix)]
-pub fn raise_descriptor_limit() {
-    use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
-    let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
-        let needed = hard.min(needed_descriptors() as rlim_t);
-        setrlimit(Resource::RLIMIT_NOFILE, soft.max(needed), hard)
-    });
-    if let Err(error) = raised {
-        tracing::debug!(%error, "cannot raise the limit of open files");
-    }
-}
-
-/// Reserves file descriptors for the node's own connections over `transport`, so that client
-/// streams cannot take them. Also [raises](raise_descriptor_limit) the process limit by that
-/// number, and warns if it remains too low.
-#[cfg(unix)]
-pub fn reserve_descriptors(transport: crate::cluster::Transport) {
-    let connections = transport.max_connections() as u64;
-    CONNECTIONS.fetch_max(connections, Relaxed);
-    raise_descriptor_limit();
-    let (limit, needed) = (descriptor_limit(), needed_descriptors());
-    if connections > 0 && limit < connections + RESERVED {
-        tracing::warn!(
-            "the limit of open files is {limit}, and over TCP each member takes two; raise it (ulimit -n) to {needed}"
-        );
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
     use super::*;
 
     const GRACE: Duration = Duration::from_secs(1);
 
-    #[test]
-    fn streams_leave_descriptors_for_the_rest() {
-        let limits = [256, 1024, 1512, 2560, u64::MAX].map(stream_limit);
-        assert_eq!(limits, [64, 512, 1000, 2048, 2048]);
+    fn query() -> Kind {
+        Kind::Operation(Operation::new(Class::Query, "a", 0, false))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn operations_have_their_own_slots() -> Result<(), Full> {
-        let (slots, mut held) = (Slots::new(GRACE), Vec::new());
-        for _ in 0..OPERATIONS {
-            held.push(slots.acquire().await);
-            held[held.len() - 1].admit(Kind::Operation)?;
-        }
-        let further = slots.acquire().await;
-        assert!(matches!(further.admit(Kind::Operation), Err(Full::Operations)));
-        further.admit(Kind::Immediate)?;
-        held[0].admit(Kind::Operation)?;
-        held[0].admit(Kind::Stream)?;
-        further.admit(Kind::Operation)
+    async fn an_operation_queues_until_a_slot_is_free() -> Result<(), Full> {
+        let (slots, mut held) = (Slots::with_connections(GRACE, 1000), Vec::new());
+        let further = loop {
+            let slot = slots.acquire().await;
+            match slot.admit(query()).await {
+                Ok(()) => held.push(slot),
+                Err(_) => break slot,
+            }
+        };
+        assert_eq!(held.len(), OPERATIONS + 4);
+        further.admit(Kind::Immediate).await?;
+        let mut queued = pin!(further.admit(query()));
+        assert!(timeout(QUEUE_TIMEOUT / 2, &mut queued).await.is_err());
+        held[0].admit(Kind::Stream).await?;
+        queued.await
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_a_new_client_evicts_and_only_another_new_one() -> Result<(), Full> {
         let (slots, mut idle) = (Slots::new(GRACE), Vec::new());
         let busy = slots.acquire().await;
-        busy.admit(Kind::Operation)?;
+        busy.admit(query()).await?;
         for _ in 0..ARRIVALS {
             idle.push(slots.acquire().await);
         }

@@ -3,6 +3,7 @@
 use std::iter;
 
 use super::Service;
+use super::presence::Presence;
 use super::stream::{BATCH, Framing, Source, concatenate};
 use crate::agent::protocol::line;
 use crate::agent::protocol::topics::{Delivery, Subscribe};
@@ -30,6 +31,16 @@ impl Service {
         let unaware = subscription.unaware().iter().map(Into::into).collect();
         let next = Some(Delivery::Subscribed { unaware, stale: self.staleness() });
         Ok(Deliveries { subscription: Some(subscription), next, framing })
+    }
+}
+
+impl Deliveries {
+    /// Lets the subscription confirm publications only while its client is reachable. Messages are
+    /// queued in any case, so that a client that returns has missed nothing.
+    pub(in crate::agent) fn confirm_while(&self, presence: Presence) {
+        if let Some(subscription) = &self.subscription {
+            tokio::spawn(presence.follow(subscription.attendance()));
+        }
     }
 }
 

@@ -19,7 +19,7 @@ impl Service {
     /// Publishes the messages in order. Nothing is published unless the topic and all payloads are
     /// valid.
     pub(in crate::agent) async fn publish(&self, request: Publish) -> Result<Published> {
-        let (_slot, topic) = (self.admit_sender()?, Subject::new(&request.topic)?);
+        let topic = Subject::new(&request.topic)?;
         let messages = request.messages.into_iter().map(|mut payload| {
             let wanted = payload.wanted.take();
             payload.message().map(|message| (message, wanted))

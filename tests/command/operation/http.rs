@@ -95,13 +95,14 @@ fn probes_status_and_page_are_served() {
 #[test]
 fn bad_http_requests_are_refused_and_the_node_runs_on() {
     let nodes = Nodes::of("bad-http");
-    let (node, _, site) = server(&nodes, &[]);
+    let (mut node, _, site) = server(&nodes, &[]);
     let host = format!("Host: {site}\r\n");
     let code = |request: &str, headers: &str| ask(&site, request, headers, "").0;
     assert_eq!(code("GET /nothing", &host), 404);
     assert_eq!(code("POST /status", &host), 405);
     assert_eq!(code("GET /status", ""), 400);
     assert_eq!(code("GET /status", "Host: evil.example\r\n"), 421);
+    assert!(node.wait_for_stderr("unknown host `evil.example`").contains("--http-host"));
     assert_eq!(code("GET /status", &format!("{host}Origin: http://evil.example\r\n")), 403);
     assert_eq!(code("GET /updates", &format!("{host}Sec-Fetch-Site: cross-site\r\n")), 403);
     assert_eq!(code("GET /status", &format!("{host}X: {}\r\n", "x".repeat(20_000))), 431);

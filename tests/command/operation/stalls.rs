@@ -99,9 +99,9 @@ fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clie
         writeln!(client, r#"{{"send":{{"text":"{text}"}}}}"#).expect("it reads");
         client
     };
-    let waiting: Vec<_> = (0..50).map(|_| send("withdrawn")).collect();
+    let waiting: Vec<_> = (0..134).map(|_| send("withdrawn")).collect();
     nodes.wait_for(&at, "two refusals", |status| status["totals"]["refused_clients"] == 2);
-    assert!(nodes.ask(&["send", "withdrawn"], "").error().contains("48 other messages wait"));
+    assert!(nodes.ask(&["send", "withdrawn"], "").error().contains("128 broadcasts in progress"));
     drop(waiting);
     let since = Instant::now();
     let hurried = ["send", "withdrawn", "--within", "3s"];

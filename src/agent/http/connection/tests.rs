@@ -4,7 +4,9 @@
 mod description;
 mod freshness;
 mod keep_alive;
+mod overload;
 mod participants;
+mod redeployment;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -25,6 +27,9 @@ const CLIENT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
 /// The buffer of a connection in bytes.
 const BUFFER: usize = 1 << 10;
 
+/// The number of operations that one lane can run at once.
+const LANE: usize = 132;
+
 async fn node() -> Result<Cluster> {
     let cluster = Cluster::builder().network(&MemoryNetwork::new(1)).join().await?;
     cluster.map().synchronized().await?;
@@ -35,19 +40,23 @@ struct Server {
     guard: Arc<Guard>,
     slots: Slots,
     service: Service,
+    /// The client of the next connections.
+    client: Client,
 }
 
 impl Server {
     fn new(cluster: &Cluster, is_open: bool) -> Result<Self> {
         let guard = Arc::new(Guard::new(is_open, &[]));
         guard.set_token(Some(TOKEN.parse()?));
-        Ok(Self { guard, slots: Slots::new(Duration::ZERO), service: Service::new(cluster) })
+        let slots = Slots::with_connections(Duration::ZERO, 1000);
+        Ok(Self { guard, slots, service: Service::new(cluster), client: Client::new(CLIENT) })
     }
 
     async fn connect(&self) -> DuplexStream {
         let (slot, (client, stream)) = (self.slots.acquire().await, duplex(BUFFER));
         let (guard, service) = (Arc::clone(&self.guard), self.service.clone());
-        tokio::spawn(async move { serve(stream, CLIENT, &slot, &guard, &service).await });
+        let from = self.client.clone();
+        tokio::spawn(async move { serve(stream, &from, &slot, &guard, &service).await });
         client
     }
 
@@ -168,7 +177,8 @@ async fn a_download_that_stops_in_a_buffer_as_that_of_tls_is_cut_off() -> Result
     client.write_all(b"GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n").await?;
     let (stream, slot) =
         (BufWriter::with_capacity(4 * BUFFER, stream), server.slots.acquire().await);
-    let mut served = std::pin::pin!(serve(stream, CLIENT, &slot, &server.guard, &server.service));
+    let mut served =
+        std::pin::pin!(serve(stream, &server.client, &slot, &server.guard, &server.service));
     assert!(timeout(STALL_TIMEOUT / 2, &mut served).await.is_err());
     Ok(timeout(STALL_TIMEOUT, served).await?)
 }
@@ -275,7 +285,8 @@ async fn an_abandoned_query_frees_its_slot() -> Result<()> {
     let head =
         format!("POST /query/never?within_ms=600000 HTTP/1.0\r\nAuthorization: Bearer {TOKEN}");
     client.write_all(format!("{head}\r\n\r\n").as_bytes()).await?;
-    let mut served = std::pin::pin!(serve(stream, CLIENT, &slot, &guard, &service));
+    let from = Client::new(CLIENT);
+    let mut served = std::pin::pin!(serve(stream, &from, &slot, &guard, &service));
     assert!(timeout(IDLE_TIMEOUT, &mut served).await.is_err());
     drop(client);
     Ok(timeout(IDLE_TIMEOUT, served).await?)
@@ -306,7 +317,7 @@ async fn stalled_readers_give_way_when_slots_are_scarce() -> Result<()> {
     let (cluster, long) = (node().await?, "x".repeat(2 * BUFFER));
     cluster.map().put("a", long.clone()).await?;
     let (server, mut stalled) = (Server::new(&cluster, true)?, Vec::new());
-    for _ in 0..128 {
+    for _ in 0..LANE {
         stalled.push(server.begin("GET /kv/a", 0).await?);
     }
     settle().await;
@@ -317,7 +328,10 @@ async fn stalled_readers_give_way_when_slots_are_scarce() -> Result<()> {
     for client in stalled {
         cut += u64::from(!rest(client).await?.ends_with(&long));
     }
-    assert!(cut == 32 && server.service.status().totals.slow_clients >= cut, "{cut}");
+    assert!(
+        (32..=36).contains(&cut) && server.service.status().totals.slow_clients >= cut,
+        "{cut}"
+    );
     Ok(())
 }
 

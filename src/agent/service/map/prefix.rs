@@ -19,7 +19,6 @@ impl Service {
         let wanted = request.wanted.as_ref();
         request.check().map_err(WriteFailure::Invalid)?;
         wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(WriteFailure::Invalid)?;
-        let _slot = self.admit_sender().or(Err(WriteFailure::Busy))?;
         let mark = Some(self.map_mark().await);
         let mut keys = self.keys(&request.prefix).await;
         let writes = keys.len();

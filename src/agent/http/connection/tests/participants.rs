@@ -7,16 +7,16 @@ use crate::cluster::MAX_MESSAGE;
 use crate::cluster::queries::Answer;
 
 /// Server-sent events.
-struct Stream(BufReader<DuplexStream>);
+pub(super) struct Stream(BufReader<DuplexStream>);
 
 impl Stream {
-    async fn open(server: &Server, request: &str, first: &str) -> Result<Self> {
+    pub(super) async fn open(server: &Server, request: &str, first: &str) -> Result<Self> {
         let mut stream = Self(BufReader::new(server.begin(request, 0).await?));
         stream.until(first).await.map(|_| stream)
     }
 
     /// The next event with this text.
-    async fn until(&mut self, text: &str) -> Result<Value> {
+    pub(super) async fn until(&mut self, text: &str) -> Result<Value> {
         let (mut lines, begun) = ((&mut self.0).lines(), Instant::now());
         while let Some(line) = lines.next_line().await?.filter(|_| begun.elapsed() < STALL_TIMEOUT)
         {
@@ -28,7 +28,7 @@ impl Stream {
     }
 
     /// The request that answers the next query with this text.
-    async fn reply_to(&mut self, text: &str) -> Result<String> {
+    pub(super) async fn reply_to(&mut self, text: &str) -> Result<String> {
         Ok(format!("POST /reply/{}", self.until(text).await?["id"].as_str().ok_or("no id")?))
     }
 }
@@ -41,7 +41,7 @@ pub(super) async fn pair(network: &MemoryNetwork) -> Result<[Cluster; 2]> {
 }
 
 /// The answer of a node to its own query `a`.
-async fn answer(cluster: &Cluster) -> Result<Answer> {
+pub(super) async fn answer(cluster: &Cluster) -> Result<Answer> {
     Ok(cluster.query("a", "").await?.all().await.remove(0).answer)
 }
 
@@ -129,11 +129,11 @@ async fn queries_that_take_all_slots_are_still_answered() -> Result<()> {
     let cluster = node().await?;
     let (server, mut askers) = (Server::new(&cluster, true)?, Vec::new());
     let mut queries = Stream::open(&server, "GET /respond/a", "responding").await?;
-    for _ in 0..128 {
+    for _ in 0..LANE {
         askers.push(server.begin("POST /query/a", 0).await?);
     }
     settle().await;
-    assert_eq!(server.call("GET /kv", "").await?.0, 503);
+    assert_eq!(server.call("POST /query/a", "").await?.0, 503);
     server.document(&queries.reply_to("query").await?, "b").await.map(drop)
 }
 
@@ -172,6 +172,7 @@ async fn a_client_neither_displaces_nor_removes_another_handler() -> Result<()> 
     queries.until("end").await?;
     drop(queries);
     assert_eq!(server.call("GET /respond/a", "").await?.0, 409);
+    assert_eq!(server.call("GET /respond/a?take_over", "").await?.0, 409);
     assert_eq!(answer(&cluster).await?, Answer::Value("own".into()));
     Ok(())
 }

@@ -1,0 +1,46 @@
+//! Decides which pool of slots a request needs.
+
+use std::mem::discriminant;
+
+use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::request::Request;
+use crate::agent::service::slots::{Class, Kind, Operation};
+
+/// `bytes` is the length of the request's line.
+pub(super) fn kind(request: &Request, bytes: usize) -> Kind {
+    use Request::*;
+    let (class, name, selection) = match request {
+        Members(_) | Status(_) | Owners(_) => return Kind::Immediate,
+        Events(_) | Watch(_) | Subscribe(_) => return Kind::Stream,
+        Get(_) | List(_) => (Class::Read, "", None),
+        Send(_) => (Class::Broadcast, "", None),
+        Publish(it) => (Class::Publication, it.topic.as_str(), None),
+        Query(it) => (Class::Query, it.name.as_str(), Some(&it.to)),
+        Stats(it) => (Class::Query, it.name.as_str(), Some(&it.of)),
+        Keys(_) | Rotate(_) => (Class::Query, "", None),
+        Put(_) | Delete(_) | DeletePrefix(_) | Import(_) => (Class::Write, "", None),
+        Tags(_) | Gauges(_) | Forget(_) | ForgetFailed(_) => (Class::Write, "", None),
+    };
+    let is_single = match request {
+        Publish(it) => it.messages.len() == 1,
+        _ => matches!(request, Send(_) | Put(_) | Delete(_) | Tags(_) | Gauges(_)),
+    };
+    let asked = selection.map(|it| (it.all, &it.member, &it.tags));
+    let confirming = requirement(request)
+        .map(|it| (it.all, it.at_least, it.processed, it.share.to_bits(), it.stored, &it.tags));
+    let awaited = (discriminant(request), name, asked, confirming);
+    let is_atomic = is_single && confirming.is_none();
+    Kind::Operation(Operation::new(class, awaited, bytes as u64, is_atomic).buffered())
+}
+
+fn requirement(request: &Request) -> Option<&Confirmation> {
+    match request {
+        Request::Send(it) => it.wanted.as_ref(),
+        Request::Publish(it) => it.messages.iter().find_map(|it| it.wanted.as_ref()),
+        Request::Put(it) => it.wanted.as_ref(),
+        Request::Delete(it) => it.wanted.as_ref(),
+        Request::DeletePrefix(it) => it.wanted.as_ref(),
+        Request::Import(it) => it.wanted.as_ref(),
+        _ => None,
+    }
+}

@@ -1,0 +1,39 @@
+//! Decides from the head of a request which pool of slots the request needs.
+
+use hyper::http::request::Parts;
+
+use super::guard::Access;
+use super::routes::Route;
+use crate::agent::service::slots::{Class, Kind, Operation};
+
+/// The parameters that decide for which members a request waits.
+const RECIPIENTS: [&str; 7] = ["all", "at_least", "member", "processed", "share", "stored", "tag"];
+
+/// The parameters of a change that do not ask for a confirmation.
+const UNCONFIRMED: [&str; 4] = ["ephemeral", "error", "skip_lagging", "ttl_ms"];
+
+/// `name` is the rest of the path after the route. `length` is the body's length, if it is known.
+pub(super) fn kind(route: Route, name: &str, head: &Parts, length: Option<u64>) -> Kind {
+    use Route::*;
+    let (class, name) = match route {
+        Live | Ready | Page | Metrics | Status | Members | Owners => return Kind::Immediate,
+        Updates | Events | Watch | Subscribe | Respond => return Kind::Stream,
+        Messages => (Class::Broadcast, ""),
+        Publish => (Class::Publication, name),
+        Query | Stats => (Class::Query, name),
+        Reply => (Class::Reply, ""),
+        _ if route.access(&head.method) == Access::Change => (Class::Write, ""),
+        _ => (Class::Read, ""),
+    };
+    let parameters = || head.uri.query().unwrap_or_default().split_terminator('&');
+    let recipients = Vec::from_iter(parameters().filter(|it| is_among(it, &RECIPIENTS)));
+    let is_atomic = class != Class::Read
+        && matches!(route, Key | Messages | Publish | Reply | Tag | Gauge)
+        && parameters().all(|it| is_among(it, &UNCONFIRMED));
+    let bytes = length.unwrap_or(u64::MAX);
+    Kind::Operation(Operation::new(class, (route, name, recipients), bytes, is_atomic))
+}
+
+fn is_among(parameter: &str, names: &[&str]) -> bool {
+    names.contains(&parameter.split_once('=').map_or(parameter, |(name, _)| name))
+}

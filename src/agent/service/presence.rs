@@ -1,0 +1,30 @@
+//! Whether the host of a streaming client is reachable.
+
+use std::future::pending;
+
+use tokio::sync::watch;
+
+/// Follows the reachability of a client's host. The channel holds `true` while the host is
+/// reachable, and closes with the client's connection.
+#[derive(Clone)]
+pub(in crate::agent) struct Presence(pub(in crate::agent) watch::Receiver<bool>);
+
+impl Presence {
+    pub(super) fn is_reachable(&self) -> bool {
+        *self.0.borrow()
+    }
+
+    /// Returns when the host is unreachable.
+    pub(super) async fn lost(mut self) {
+        if self.0.wait_for(|is_reachable| !is_reachable).await.is_err() {
+            pending().await
+        }
+    }
+
+    /// Reports each change of reachability, until the connection closes.
+    pub(super) async fn follow(mut self, report: impl Fn(bool)) {
+        while self.0.changed().await.is_ok() {
+            report(self.is_reachable());
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Describes a finite request, so that it competes for slots only with requests like itself.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// The size of the longest request that does not count as an [upload](Class::Upload), in bytes.
+const SHORT: u64 = 32 << 10;
+
+/// What an operation does. Each class has its own pool of slots.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(in crate::agent) enum Class {
+    Read,
+    Write,
+    Broadcast,
+    Publication,
+    Query,
+    /// A client's reply to a query. A reply must not share a pool with the queries that wait for it.
+    Reply,
+    /// A long request of any class but `Reply`. One pool for all of them bounds their memory.
+    Upload,
+}
+
+/// Identifies the operations that wait for the same thing, such as the queries of one name. If one
+/// operation of a lane is stuck, the others probably are, too.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Lane(u64);
+
+/// A finite request, which may wait for other members or for its client.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::agent) struct Operation {
+    pub(super) class: Class,
+    pub(super) lane: Lane,
+    /// Whether the operation begins before it has a slot.
+    pub(super) is_eager: bool,
+    /// Whether the operation may wait for a slot.
+    pub(super) may_queue: bool,
+}
+
+impl Class {
+    pub(super) const COUNT: usize = Self::Upload as usize + 1;
+
+    pub(super) fn plural(self) -> &'static str {
+        match self {
+            Self::Read => "reads",
+            Self::Write => "writes",
+            Self::Broadcast => "broadcasts",
+            Self::Publication => "publications",
+            Self::Query => "queries",
+            Self::Reply => "replies",
+            Self::Upload => "long requests",
+        }
+    }
+}
+
+impl Lane {
+    pub(super) fn of(key: impl Hash) -> Self {
+        let mut hasher = DefaultHasher::new();
+        key.hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
+impl Operation {
+    /// Describes a request of `bytes` bytes. Requests of one class with equal `awaited` form a lane.
+    ///
+    /// An *atomic* request takes effect only in the step in which it completes, as one unconfirmed
+    /// write does. Such a request can begin without a slot, because it can still be refused later.
+    pub(in crate::agent) fn new(
+        class: Class,
+        awaited: impl Hash,
+        bytes: u64,
+        is_atomic: bool,
+    ) -> Self {
+        let is_short = bytes <= SHORT;
+        Self {
+            class: if is_short || class == Class::Reply { class } else { Class::Upload },
+            lane: Lane::of((class, awaited, is_atomic)),
+            is_eager: is_atomic && is_short,
+            may_queue: true,
+        }
+    }
+
+    /// Marks a request that the server has already read in full. If it is long, it may not queue,
+    /// because the queue would hold too much memory.
+    #[cfg(unix)]
+    pub(in crate::agent) fn buffered(self) -> Self {
+        Self { may_queue: self.class != Class::Upload, ..self }
+    }
+}
