@@ -10,19 +10,23 @@
 //!
 //! Each connection has a task and [queues](outbox) of its own, so a stalled one delays no other.
 
+mod admitted;
 mod buffers;
 mod connection;
 mod dialler;
 mod format;
 mod listener;
 mod monitor;
+mod one_way;
 mod outbox;
+mod reader;
 pub(crate) mod security;
 mod sockets;
+mod writer;
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
@@ -30,17 +34,19 @@ use rumormill_core::endpoint::{SendFailure, Transmit};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use self::admitted::Admitted;
 use self::buffers::{Buffer, Pool};
 use self::dialler::Dialler;
 pub use self::monitor::Connections;
 pub(crate) use self::monitor::Monitor;
-use self::outbox::Outbox;
 pub(crate) use self::security::Security;
-use crate::system::lock;
 
 /// The maximum number of connections with members, in each direction. This allows 500 members, with
 /// headroom for those that are joining or leaving.
 const MEMBERS: usize = 640;
+
+/// The maximum number of connections from clients.
+const CLIENTS: usize = 256;
 
 /// The maximum number of file descriptors that a node's connections use.
 pub(crate) const DESCRIPTORS: usize = MEMBERS + listener::SLOTS;
@@ -53,7 +59,8 @@ const INBOX: usize = 32;
 pub(crate) struct Tcp {
     context: Arc<Context>,
     dialler: Dialler,
-    listener: JoinSet<()>,
+    /// The listener, and the task that frees idle buffers.
+    tasks: JoinSet<()>,
     inbox: mpsc::Receiver<Batch>,
     /// The batch that the node is reading.
     batch: Option<Batch>,
@@ -70,8 +77,10 @@ struct Context {
     timeout: Duration,
     inbox: mpsc::Sender<Batch>,
     pool: Arc<Pool>,
-    /// The connections from clients, the oldest first.
-    clients: Mutex<Vec<(SocketAddr, Arc<Outbox>)>>,
+    /// The connections from members.
+    members: Admitted,
+    /// The connections from clients.
+    clients: Admitted,
     monitor: Arc<Monitor>,
 }
 
@@ -86,14 +95,6 @@ impl Context {
     /// only add to the load of an overloaded peer.
     fn handshake_timeout(&self) -> Duration {
         5 * self.timeout
-    }
-
-    /// The latest connection of a client. It may have replaced a stalled one.
-    fn client(&self, address: SocketAddr) -> Option<Arc<Outbox>> {
-        lock(&self.clients)
-            .iter()
-            .rfind(|(it, _)| *it == address)
-            .map(|(_, outbox)| Arc::clone(outbox))
     }
 }
 
@@ -118,15 +119,17 @@ impl Tcp {
             timeout: connection::timeout_for(config.probe_interval()),
             inbox: sender,
             pool: Arc::default(),
-            clients: Mutex::default(),
+            members: Admitted::new(MEMBERS),
+            clients: Admitted::new(CLIENTS),
             monitor: Arc::default(),
         });
-        let mut listener = JoinSet::new();
+        let mut tasks = JoinSet::new();
+        tasks.spawn(Arc::clone(&context.pool).free_idle_buffers());
         if !config.client {
-            listener
+            tasks
                 .spawn(listener::run(Arc::clone(&context), socket.listen(listener::SLOTS as u32)?));
         }
-        Ok(Self { context, dialler: Dialler::default(), listener, inbox, batch: None, consumed: 0 })
+        Ok(Self { context, dialler: Dialler::default(), tasks, inbox, batch: None, consumed: 0 })
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -179,7 +182,7 @@ impl Tcp {
 
     fn send(&mut self, to: SocketAddr, datagram: &[u8], is_paced: bool) -> Result<(), SendFailure> {
         let outbox = match format::is_client(to) {
-            true => &*self.context.client(to).ok_or(SendFailure::UNREACHABLE)?,
+            true => &self.context.clients.get(to).ok_or(SendFailure::UNREACHABLE)?.outbox,
             false => self.dialler.outbox(&self.context, to),
         };
         let is_queued = match is_paced {
@@ -193,7 +196,7 @@ impl Tcp {
     pub(crate) async fn close(&mut self) {
         self.inbox.close();
         self.dialler.close().await;
-        self.listener.shutdown().await;
+        self.tasks.shutdown().await;
     }
 }
 

@@ -3,6 +3,9 @@
 use std::mem;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::sleep;
 
 use super::format::HEADER;
 use crate::system::lock;
@@ -19,8 +22,20 @@ const SPARE: usize = 64;
 /// minimum size.
 const SCARCE: usize = 512;
 
+/// A spare buffer is freed when it has not been needed for this long.
+const IDLE: Duration = Duration::from_secs(5);
+
 #[derive(Default)]
-pub(super) struct Pool(Mutex<Vec<Vec<u8>>>);
+pub(super) struct Pool(Mutex<Stock>);
+
+#[derive(Default)]
+struct Stock {
+    /// The unused buffers, the most recently used last.
+    spare: Vec<Vec<u8>>,
+    /// How many of the first spare buffers have not been used since idle buffers were last freed.
+    idle: usize,
+    in_use: usize,
+}
 
 /// A buffer that returns to its pool when it is dropped.
 pub(super) struct Buffer {
@@ -30,13 +45,33 @@ pub(super) struct Buffer {
 
 impl Pool {
     pub(super) fn take(self: &Arc<Self>) -> Buffer {
-        let spare = lock(&self.0).pop();
+        let mut stock = lock(&self.0);
+        let spare = stock.spare.pop();
+        stock.idle = stock.idle.min(stock.spare.len());
+        stock.in_use += 1;
         Buffer { bytes: spare.unwrap_or_else(|| Vec::with_capacity(SIZE)), pool: Arc::clone(self) }
     }
 
-    pub(super) fn is_scarce(self: &Arc<Self>) -> bool {
-        // Each buffer in use holds one reference to the pool.
-        Arc::strong_count(self) > SCARCE
+    pub(super) fn is_scarce(&self) -> bool {
+        lock(&self.0).in_use >= SCARCE
+    }
+
+    /// Runs for as long as the node. The pages of a buffer become resident as they are first
+    /// written, so buffers that were kept for ever would look like a slow leak.
+    pub(super) async fn free_idle_buffers(self: Arc<Self>) {
+        loop {
+            sleep(IDLE).await;
+            let Stock { spare, idle, .. } = &mut *lock(&self.0);
+            spare.drain(..*idle);
+            *idle = spare.len();
+        }
+    }
+
+    /// The numbers of buffers in use, and of spare buffers.
+    #[cfg(test)]
+    pub(super) fn counts(&self) -> (usize, usize) {
+        let stock = lock(&self.0);
+        (stock.in_use, stock.spare.len())
     }
 }
 
@@ -71,7 +106,8 @@ impl DerefMut for Buffer {
 
 impl Drop for Buffer {
     fn drop(&mut self) {
-        let mut spare = lock(&self.pool.0);
+        let Stock { spare, in_use, .. } = &mut *lock(&self.pool.0);
+        *in_use -= 1;
         if spare.len() < SPARE {
             self.bytes.clear();
             spare.push(mem::take(&mut self.bytes));

@@ -21,7 +21,6 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -29,8 +28,9 @@ use tokio::time::{sleep, timeout};
 use super::buffers::Buffer;
 use super::format::{self, MAGIC, Preface, Role};
 use super::outbox::Outbox;
+use super::reader::Progress;
 use super::security::Secured;
-use super::{Batch, Context};
+use super::{Batch, Context, writer};
 
 /// The delay between receiving data and sending a heartbeat, so that one heartbeat covers several
 /// datagrams.
@@ -53,12 +53,12 @@ pub(super) struct Connection<'a> {
     context: &'a Context,
     outbox: &'a Outbox,
     /// Notified when bytes have arrived.
-    received: Notify,
+    received: &'a Notify,
 }
 
 impl<'a> Connection<'a> {
-    pub(super) fn new(context: &'a Context, outbox: &'a Outbox) -> Self {
-        Self { context, outbox, received: Notify::new() }
+    pub(super) fn new(context: &'a Context, outbox: &'a Outbox, progress: &'a Progress) -> Self {
+        Self { context, outbox, received: &progress.received }
     }
 
     /// Runs an outgoing connection until the peer closes it. Datagrams are sent without waiting for
@@ -69,6 +69,8 @@ impl<'a> Connection<'a> {
         Secured { mut stream, revoked }: Secured,
         on_answer: impl FnOnce() -> T,
     ) -> io::Result<()> {
+        // The bytes of the TLS handshake are no answer to the preface.
+        reset(self.received);
         write_preface(&mut stream, Role::Dialler, self.context.advertised).await?;
         let (mut reader, writer) = split(stream);
         let receiving = async {
@@ -99,21 +101,11 @@ impl<'a> Connection<'a> {
         }
     }
 
-    async fn send(&self, writer: impl AsyncWrite + Unpin) -> io::Error {
-        let Err(error) = self.write(writer).await else { return pending().await };
+    async fn send(&self, stream: impl AsyncWrite + Unpin) -> io::Error {
+        let Err(error) = writer::run(self.outbox, stream).await else { return pending().await };
         // Give the reader time for the peer's last bytes, which may say why it has closed.
         sleep(HEARTBEAT_DELAY).await;
         error
-    }
-
-    async fn write(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
-        while self.outbox.has_more().await {
-            let (urgent, bulk) = self.outbox.pop();
-            let bulk = bulk.as_deref().map_or(&[][..], Vec::as_slice);
-            writer.write_all_buf(&mut Buf::chain(&urgent[..], bulk)).await?;
-            writer.flush().await?;
-        }
-        writer.shutdown().await
     }
 
     async fn receive(
@@ -124,7 +116,6 @@ impl<'a> Connection<'a> {
         let mut partial = None;
         loop {
             let (mut bytes, is_open) = self.read(&mut reader, partial).await;
-            self.received.notify_one();
             partial = match format::datagrams(&bytes, 0).last() {
                 None => Some(bytes),
                 Some(last) => {
@@ -173,7 +164,7 @@ impl<'a> Connection<'a> {
     async fn send_heartbeats(&self) -> io::Error {
         while timeout(SILENCE, self.received.notified()).await.is_ok() {
             sleep(HEARTBEAT_DELAY).await;
-            reset(&self.received);
+            reset(self.received);
             self.outbox.push_urgent(&[]);
         }
         ErrorKind::TimedOut.into()
@@ -200,6 +191,7 @@ impl<'a> Connection<'a> {
         };
         while timeout(limit, self.received.notified()).await.is_ok() {
             limit = self.context.timeout;
+            reset(self.received);
             reset(&self.outbox.used);
             if timeout(KEEPALIVE, self.next_use()).await.is_err() {
                 self.outbox.push_urgent(&[]);

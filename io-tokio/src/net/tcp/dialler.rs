@@ -1,19 +1,26 @@
 //! The outgoing connections. A connection is opened on demand, when a datagram is queued for its
 //! address.
+//!
+//! A connection may stall because a tunnel silently drops large packets (an MTU black hole, RFC
+//! 2923). After a stall, all further connections to that address therefore use small segments. If
+//! the stall had another cause, this costs only a few more packet headers.
 
 use std::collections::HashMap;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use tokio::net::TcpStream;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::connection::{Connection, timed_out};
+use super::one_way::{Failures, expect_incoming};
 use super::outbox::Outbox;
-use super::{Context, MEMBERS, sockets};
+use super::sockets::{self, Segments};
+use super::{Context, MEMBERS};
 
 /// The least time between two attempts to connect to an address.
 const REDIAL: Duration = Duration::from_millis(200);
@@ -88,25 +95,54 @@ impl Slot {
 
 impl Link {
     async fn run(self: Arc<Self>, context: Arc<Context>, to: SocketAddr) {
-        let mut earliest = None;
+        let (mut earliest, mut segments, mut failures) =
+            (None, Segments::Full, Failures::default());
         while self.outbox.has_more().await {
             if let Some(earliest) = earliest {
                 sleep_until(earliest).await;
             }
             earliest = Some(Instant::now() + REDIAL);
-            if let Err(error) = Box::pin(self.connect(&context, to)).await {
-                context.monitor.fail_outgoing(to, &error);
+            let result = Box::pin(self.connect(&context, to, &mut segments)).await;
+            if let Err(error) = &result {
+                context.monitor.fail_outgoing(to, error);
             }
-            if !self.is_connected.swap(false, Relaxed) {
-                context.monitor.count_dropped(self.outbox.clear());
+            if self.is_connected.swap(false, Relaxed) {
+                failures = Failures::default();
+                continue;
+            }
+            context.monitor.count_dropped(self.outbox.clear());
+            let heard_at = context.members.get(to).and_then(|it| it.progress.latest());
+            if let Err(error) = &result
+                && failures.record(heard_at)
+            {
+                context.monitor.warn_of_peer_port(to, error);
             }
         }
     }
 
-    async fn connect(&self, context: &Context, to: SocketAddr) -> io::Result<()> {
-        let stream = timeout(context.timeout, sockets::connect(context.bound, to))
+    /// Opens a connection, and runs it to its end. Reduces `segments` if the connection stalls.
+    async fn connect(
+        &self,
+        context: &Context,
+        to: SocketAddr,
+        segments: &mut Segments,
+    ) -> io::Result<()> {
+        let stream = timeout(context.timeout, sockets::connect(context.bound, to, *segments))
             .await
             .map_err(timed_out)??;
+        let result = tokio::select! {
+            result = self.serve(context, stream) => result,
+            never = expect_incoming(context, to, || self.is_connected.load(Relaxed)) => match never {},
+        };
+        if result.as_ref().is_err_and(|it| it.kind() == ErrorKind::TimedOut) {
+            *segments = Segments::Small;
+        }
+        result
+    }
+
+    async fn serve(&self, context: &Context, stream: TcpStream) -> io::Result<()> {
+        let progress = Arc::default();
+        let stream = sockets::prepare(context, stream, &progress)?;
         let stream = timeout(context.handshake_timeout(), context.security.connect(stream))
             .await
             .map_err(timed_out)??;
@@ -114,6 +150,6 @@ impl Link {
             self.is_connected.store(true, Relaxed);
             context.monitor.open_outgoing()
         };
-        Connection::new(context, &self.outbox).run_dialled(stream, on_answer).await
+        Connection::new(context, &self.outbox, &progress).run_dialled(stream, on_answer).await
     }
 }

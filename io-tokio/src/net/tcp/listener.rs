@@ -1,8 +1,8 @@
 //! Accepts incoming connections.
 //!
 //! A new connection first identifies itself as a member or a client, and then counts against the
-//! limit for that kind. Unidentified connections use the remaining slots. When these run out, the
-//! oldest unidentified connection is closed.
+//! [limit](super::admitted) for that kind. Unidentified connections use the remaining slots. When
+//! these run out, the oldest unidentified connection is closed.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -16,13 +16,9 @@ use tokio::time::{sleep, timeout};
 
 use super::connection::{Connection, read_preface, timed_out, write_preface};
 use super::format::{Role, is_client};
-use super::outbox::Outbox;
+use super::reader::Progress;
 use super::security::Secured;
-use super::{Context, MEMBERS, sockets};
-use crate::system::lock;
-
-/// The maximum number of connections from clients.
-const CLIENTS: usize = 256;
+use super::{CLIENTS, Context, MEMBERS, sockets};
 
 /// The maximum number of incoming connections. At least 128 slots are left for unidentified ones.
 pub(super) const SLOTS: usize = MEMBERS + CLIENTS + 128;
@@ -36,8 +32,8 @@ struct Slots {
     arrivals: JoinSet<Option<Arrival>>,
     /// The task and the source address of each of the `arrivals`, the oldest first.
     order: VecDeque<(AbortHandle, SocketAddr)>,
-    members: JoinSet<()>,
-    clients: JoinSet<()>,
+    /// The tasks of the connections from members and clients.
+    identified: JoinSet<()>,
 }
 
 /// A connection that has identified itself.
@@ -45,6 +41,7 @@ struct Arrival {
     stream: Secured,
     source: SocketAddr,
     claim: SocketAddr,
+    progress: Arc<Progress>,
 }
 
 pub(super) async fn run(context: Arc<Context>, listener: TcpListener) {
@@ -53,12 +50,11 @@ pub(super) async fn run(context: Arc<Context>, listener: TcpListener) {
         let has_slot = !slots.is_full();
         tokio::select! {
             biased;
-            Some(_) = slots.members.join_next() => {}
-            Some(_) = slots.clients.join_next() => {}
+            Some(_) = slots.identified.join_next() => {}
             Some(ended) = slots.arrivals.join_next() => {
                 slots.order.retain(|(task, _)| !task.is_finished());
                 if let Ok(Some(arrival)) = ended {
-                    slots.admit(&context, arrival);
+                    slots.identified.spawn(serve(Arc::clone(&context), arrival));
                 }
             }
             accepted = listener.accept(), if has_slot => match accepted {
@@ -75,7 +71,7 @@ pub(super) async fn run(context: Arc<Context>, listener: TcpListener) {
 
 impl Slots {
     fn is_full(&self) -> bool {
-        self.arrivals.len() + self.members.len() + self.clients.len() >= SLOTS
+        self.arrivals.len() + self.identified.len() >= SLOTS
     }
 
     fn accept(&mut self, context: &Arc<Context>, stream: TcpStream, source: SocketAddr) {
@@ -88,38 +84,40 @@ impl Slots {
             context.monitor.reject(source, "incoming connections", SLOTS);
         }
     }
-
-    fn admit(&mut self, context: &Arc<Context>, arrival: Arrival) {
-        let (tasks, limit, what) = match is_client(arrival.claim) {
-            true => (&mut self.clients, CLIENTS, "connections from clients"),
-            false => (&mut self.members, MEMBERS, "connections from members"),
-        };
-        if tasks.len() < limit {
-            tasks.spawn(serve(Arc::clone(context), arrival));
-        } else {
-            context.monitor.reject(arrival.source, what, limit);
-        }
-    }
 }
 
 async fn identify(context: Arc<Context>, stream: TcpStream, source: SocketAddr) -> Option<Arrival> {
     let identifying = timeout(context.handshake_timeout(), async {
-        sockets::tune(&stream)?;
+        let progress = Arc::default();
+        let stream = sockets::prepare(&context, stream, &progress)?;
         let mut stream = context.security.accept(stream).await?;
         write_preface(&mut stream.stream, Role::Listener, context.advertised).await?;
         let claim = read_preface(&mut stream.stream, Role::Dialler).await?;
-        io::Result::Ok(Arrival { stream, source, claim })
+        io::Result::Ok(Arrival { stream, source, claim, progress })
     });
     let identified = identifying.await.map_err(timed_out).flatten();
     identified.inspect_err(|error| context.monitor.fail_incoming(source, error)).ok()
 }
 
-async fn serve(context: Arc<Context>, Arrival { stream, source, claim }: Arrival) {
-    let (_open, outbox) = (context.monitor.open_incoming(), Arc::<Outbox>::default());
-    lock(&context.clients).extend(is_client(claim).then(|| (claim, Arc::clone(&outbox))));
-    if let Err(error) = Connection::new(&context, &outbox).run_accepted(stream, claim).await {
+async fn serve(context: Arc<Context>, Arrival { stream, source, claim, progress }: Arrival) {
+    let (table, what) = match is_client(claim) {
+        true => (&context.clients, "connections from clients"),
+        false => (&context.members, "connections from members"),
+    };
+    let Some(entry) = table.admit(claim, progress) else {
+        return context.monitor.reject(source, what, table.limit);
+    };
+    let _open = context.monitor.open_incoming();
+    let connection = Connection::new(&context, &entry.outbox, &entry.progress);
+    let result = tokio::select! {
+        result = connection.run_accepted(stream, claim) => result,
+        () = entry.replaced.notified() => {
+            Err(io::Error::new(ErrorKind::ConnectionAborted, "the peer has a newer connection"))
+        }
+    };
+    if let Err(error) = result {
         context.monitor.fail_incoming(source, &error);
     }
-    lock(&context.clients).retain(|(_, it)| !Arc::ptr_eq(it, &outbox));
-    context.monitor.count_dropped(outbox.clear());
+    table.remove(&entry);
+    context.monitor.count_dropped(entry.outbox.clear());
 }

@@ -96,16 +96,31 @@ impl Monitor {
         self.fail(&format!("the connection from {from} failed"), error);
     }
 
+    /// Reports a member that sends to this node, while attempts to connect to it fail with `error`.
+    pub(super) fn warn_of_peer_port(&self, peer: SocketAddr, error: &io::Error) {
+        if is_network_failure(error) {
+            let what = format!("cannot connect to {peer}, although that node connects to this one");
+            let advice = "check that firewalls let members reach that port, and that the node advertises the right address";
+            self.warn(&what, format!("{error}; {advice}"));
+        }
+    }
+
+    /// Reports that this node is connected to `peer`, while no member is connected to this node.
+    pub(super) fn warn_of_own_port(&self, peer: SocketAddr, advertised: SocketAddr) {
+        let what =
+            format!("{peer} accepts connections, but no member connects back to {advertised}");
+        let advice = "check that firewalls let members reach this port, that this node advertises the right \
+                      address, and that it has the cluster's label and key";
+        *lock(&self.latest_failure) = Some(format!("{what}: {advice}"));
+        self.warn(&what, advice.into());
+    }
+
     fn fail(&self, what: &str, error: &io::Error) {
-        use ErrorKind::*;
         lock(&self.connections).failed += 1;
-        match error.kind() {
-            // The peer is gone or cut off, which the failure detector reports.
-            ConnectionRefused | ConnectionReset | ConnectionAborted | NotConnected | BrokenPipe
-            | UnexpectedEof | TimedOut | HostUnreachable | NetworkUnreachable => {
-                tracing::debug!(target: TARGET, "{what}: {error}")
-            }
-            _ => self.warn(what, explain(error)),
+        match is_network_failure(error) {
+            // The failure detector reports the peer.
+            true => tracing::debug!(target: TARGET, "{what}: {error}"),
+            false => self.warn(what, explain(error)),
         }
     }
 
@@ -120,6 +135,23 @@ impl Monitor {
             false => tracing::debug!(target: TARGET, "{what}: {cause}"),
         }
     }
+}
+
+/// Whether the error means that the peer is gone or cut off.
+fn is_network_failure(error: &io::Error) -> bool {
+    use ErrorKind::*;
+    matches!(
+        error.kind(),
+        ConnectionRefused
+            | ConnectionReset
+            | ConnectionAborted
+            | NotConnected
+            | BrokenPipe
+            | UnexpectedEof
+            | TimedOut
+            | HostUnreachable
+            | NetworkUnreachable
+    )
 }
 
 impl Drop for Open<'_> {

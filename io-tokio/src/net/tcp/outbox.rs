@@ -83,10 +83,14 @@ impl Outbox {
         }
     }
 
-    /// The bytes of the next write: all urgent datagrams, and the oldest buffer of bulk data.
-    pub(super) fn pop(&self) -> (Vec<u8>, Option<Buffer>) {
-        let mut queues = lock(&self.queues);
-        (mem::take(&mut queues.urgent), queues.bulk.pop_front())
+    /// Removes all urgent datagrams.
+    pub(super) fn take_urgent(&self) -> Vec<u8> {
+        mem::take(&mut lock(&self.queues).urgent)
+    }
+
+    /// Removes the oldest buffer of bulk data.
+    pub(super) fn pop_bulk(&self) -> Option<Buffer> {
+        lock(&self.queues).bulk.pop_front()
     }
 
     /// Drops all datagrams, and returns their number.

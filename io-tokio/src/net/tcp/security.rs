@@ -5,7 +5,6 @@ use std::io;
 use std::pin::Pin;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
 #[cfg(feature = "tls")]
 use crate::net::tls::{self, Tls};
@@ -36,7 +35,7 @@ impl Security {
         !matches!(self, Self::Plain)
     }
 
-    pub(super) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
+    pub(super) async fn connect(&self, stream: Box<dyn Stream>) -> io::Result<Secured> {
         match self {
             Self::Plain => Ok(Secured::plain(stream)),
             #[cfg(feature = "tls")]
@@ -44,7 +43,7 @@ impl Security {
         }
     }
 
-    pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
+    pub(super) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Secured> {
         match self {
             Self::Plain => Ok(Secured::plain(stream)),
             #[cfg(feature = "tls")]
@@ -63,7 +62,7 @@ pub(super) fn explain(error: &io::Error) -> String {
 }
 
 impl Secured {
-    pub(super) fn plain(stream: impl Stream + 'static) -> Self {
-        Self { stream: Box::new(stream), revoked: Box::pin(pending()) }
+    pub(super) fn plain(stream: Box<dyn Stream>) -> Self {
+        Self { stream, revoked: Box::pin(pending()) }
     }
 }

@@ -2,12 +2,15 @@ use std::io::ErrorKind;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex, split};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex, join, split};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, read_preface, write_preface};
 use super::format::{Preface, Role};
+use super::one_way::Failures;
+use super::outbox::Outbox;
+use super::reader::{Observed, Progress, ReadAhead};
 use super::security::Secured;
 use super::*;
 
@@ -31,6 +34,11 @@ async fn receive(tcp: &mut Tcp) -> (SocketAddr, Vec<u8>) {
             return (source, datagram.to_vec());
         }
     }
+}
+
+fn observe(stream: DuplexStream) -> (Secured, Arc<Progress>) {
+    let ((reader, writer), progress) = (split(stream), Arc::default());
+    (Secured::plain(Box::new(join(Observed::new(reader, &progress), writer))), progress)
 }
 
 proptest! {
@@ -152,6 +160,93 @@ async fn another_protocol_is_named() {
     assert!(error.to_string().contains("another protocol"), "{error}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn on_a_slow_link_a_probe_waits_behind_one_datagram() -> io::Result<()> {
+    let ((near, mut far), outbox) = (duplex(64), Arc::<Outbox>::default());
+    let (writing, pool) = (Arc::clone(&outbox), Arc::default());
+    (0..20).for_each(|_| assert!(outbox.push_bulk(&[7; 16_000], &pool)));
+    tokio::spawn(async move { writer::run(&writing, near).await });
+    for _ in 0..20 {
+        assert_eq!(far.read_u16().await?, 16_000);
+        outbox.push_urgent(&[9]);
+        sleep(Duration::from_millis(50)).await;
+        far.read_exact(&mut [0; 16_000]).await?;
+        assert_eq!((far.read_u16().await?, far.read_u8().await?), (1, 9));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn reading_ahead_holds_a_buffer_only_for_unread_bytes() -> io::Result<()> {
+    let ((near, mut far), pool) = (duplex(64), Arc::default());
+    let mut reader = ReadAhead::new(near, &pool);
+    far.write_all(&[1, 2]).await?;
+    assert_eq!((reader.read_u8().await?, pool.counts()), (1, (1, 0)));
+    assert_eq!((reader.read_u8().await?, pool.counts()), (2, (0, 1)));
+    assert!(timeout(Duration::ZERO, reader.read_u8()).await.is_err());
+    assert_eq!(pool.counts(), (0, 1));
+    drop(far);
+    assert_eq!(reader.read(&mut [0]).await?, 0);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_burst_the_pool_keeps_only_the_buffers_that_are_needed() {
+    let tcp = bind(true);
+    let pool = &tcp.context.pool;
+    for (needed, kept) in [(100, 64), (3, 3), (0, 0)] {
+        for _ in 0..11 {
+            drop(Vec::from_iter((0..needed).map(|_| pool.take())));
+            sleep(Duration::from_secs(1)).await;
+        }
+        assert_eq!(pool.counts(), (0, kept));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_table_replaces_only_superseded_connections() {
+    let table = Admitted::new(5);
+    let admit = |port| table.admit(loopback(port), Arc::default());
+    let entries = [1, 2, 2, 3, 3].map(|port| admit(port).expect("a slot is free"));
+    for index in [0, 1, 2, 4, 3] {
+        entries[index].progress.record();
+        sleep(Duration::from_secs(1)).await;
+    }
+    for (port, replaced) in [(3, 4), (4, 1), (5, 3), (1, 0)] {
+        assert!(admit(port).is_some());
+        assert!(timeout(LONG, entries[replaced].replaced.notified()).await.is_ok(), "{port}");
+    }
+    assert!(admit(6).is_none());
+    table.remove(&entries[2]);
+    assert!(admit(6).is_some());
+}
+
+#[test]
+fn only_a_peer_that_keeps_sending_counts_as_unreachable() {
+    let start = Instant::now();
+    let verdicts = |heard: [u32; 4]| {
+        let mut failures = Failures::default();
+        heard.map(|it| failures.record(Some(start + it * LONG)))
+    };
+    assert_eq!(verdicts([1, 1, 1, 2]), [false; 4], "a partition heals");
+    assert_eq!(verdicts([1, 2, 3, 3]), [false, false, true, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_nobody_dials_names_its_own_address() {
+    for (is_client, is_dialled) in [(false, false), (false, true), (true, false)] {
+        let tcp = bind(is_client);
+        if is_dialled {
+            tcp.context.members.admit(loopback(1), Arc::default());
+        }
+        let _endless =
+            timeout(LONG, one_way::expect_incoming(&tcp.context, loopback(1), || true)).await;
+        let failure = tcp.monitor().latest_failure().unwrap_or_default();
+        let is_named = failure.contains(&format!("connects back to {}", tcp.advertised()));
+        assert_eq!(is_named, !is_client && !is_dialled, "{failure}");
+    }
+}
+
 /// Runs both ends of a connection through a proxy that forwards ten bytes a second for five minutes, and then nothing.
 /// Returns how many seconds after that the dialler and the listener give up.
 async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
@@ -176,7 +271,8 @@ async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
         Instant::now().checked_duration_since(stall).expect("it lasts until the stall").as_secs()
     };
     let dialler = async {
-        let connection = Connection::new(&tcp.context, &out);
+        let (dialled, progress) = observe(dialled);
+        let connection = Connection::new(&tcp.context, &out, &progress);
         out.push_urgent(b"hello");
         let sending = async {
             loop {
@@ -185,16 +281,17 @@ async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
             }
         };
         tokio::select! {
-            result = connection.run_dialled(Secured::plain(dialled), || ()) => seconds(result),
+            result = connection.run_dialled(dialled, || ()) => seconds(result),
             never = sending => never,
         }
     };
     let listener = async {
         write_preface(&mut accepted, Role::Listener, loopback(1)).await.expect("it is open");
         read_preface(&mut accepted, Role::Dialler).await.expect("it is open");
+        let (accepted, progress) = observe(accepted);
         seconds(
-            Connection::new(&tcp.context, &back)
-                .run_accepted(Secured::plain(accepted), loopback(2))
+            Connection::new(&tcp.context, &back, &progress)
+                .run_accepted(accepted, loopback(2))
                 .await,
         )
     };
@@ -231,8 +328,11 @@ async fn only_the_first_answer_over_tls_may_take_as_long_as_a_handshake()
             write_preface(&mut far, Role::Listener, loopback(1)).await?;
             far.write_all(&[0; format::HEADER]).await?;
         }
-        let connection = Connection::new(&tcp.context, &outbox);
-        let result = connection.run_dialled(Secured::plain(near), || ()).await;
+        let (near, progress) = observe(near);
+        // The bytes of a handshake.
+        progress.record();
+        let connection = Connection::new(&tcp.context, &outbox, &progress);
+        let result = connection.run_dialled(near, || ()).await;
         assert_eq!(result.map_err(|it| it.kind()), Err(ErrorKind::TimedOut));
         assert_eq!(start.elapsed().as_secs(), seconds);
     }
