@@ -10,14 +10,16 @@ import ssl
 import sys
 from pathlib import Path
 
-GREETINGS = {
+
+def greeting(kind: str, number: int) -> bytes:
+    """The first bytes of a connection. Each number claims another address."""
+    if kind == "client":
+        return b"rt\x01\x00" + socket.inet_pton(socket.AF_INET6, "100::1") + number.to_bytes(2)
     # The node drops a datagram from the unspecified address, and dials nobody.
-    "member": b"rt\x01\x00" + bytes(18) + (16_000).to_bytes(2) + bytes(16_000),
-    "client": b"rt\x01\x00" + socket.inet_pton(socket.AF_INET6, "100::1") + (1).to_bytes(2),
-}
+    return b"rt\x01\x00" + number.to_bytes(18) + (16_000).to_bytes(2) + bytes(16_000)
 
 
-def connect(address: str, kind: str, folder: Path) -> socket.socket:
+def connect(address: str, kind: str, number: int, folder: Path) -> socket.socket:
     host, port = address.split(":")
     stream = socket.create_connection((host, int(port)))
     if kind == "silent":
@@ -27,14 +29,14 @@ def connect(address: str, kind: str, folder: Path) -> socket.socket:
         context.load_verify_locations(folder / "ca.crt")
         context.load_cert_chain(folder / "node.crt", folder / "node.key")
         stream = context.wrap_socket(stream, server_hostname="gossip.example")
-    stream.sendall(GREETINGS[kind])
+    stream.sendall(greeting(kind, number))
     stream.recv(22)
     return stream
 
 
 if __name__ == "__main__":
     _, address, kind, count, folder = sys.argv
-    streams = [connect(address, kind, Path(folder)) for _ in range(int(count))]
+    streams = [connect(address, kind, number, Path(folder)) for number in range(int(count))]
     if kind == "member":
         # A heartbeat shows that the node has read the datagram.
         streams[-1].recv(2)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import time
 from collections.abc import Callable
@@ -26,6 +27,12 @@ def until(condition: Callable[[], object], what: str) -> None:
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out waiting until {what}")
         time.sleep(0.1)
+
+
+def memory(process: subprocess.Popen[bytes]) -> int:
+    """The resident bytes of a process, without those of files."""
+    status = Path(f"/proc/{process.pid}/status").read_text()
+    return 1024 * int(re.findall(r"RssAnon:\s*(\d+)", status)[0])
 
 
 class Host:

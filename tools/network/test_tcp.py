@@ -15,7 +15,7 @@ import unittest
 from contextlib import ExitStack
 from pathlib import Path
 
-from hosts import COMMAND, PATIENCE, Host, network, until
+from hosts import COMMAND, PATIENCE, Host, memory, network, until
 
 MANUAL = Path(__file__).parents[2] / "docs/transports.md"
 
@@ -29,12 +29,6 @@ def drop(host: Host, table: str, match: str) -> None:
 
 def dropped(host: Host, table: str) -> int:
     return int(re.findall(r"packets (\d+)", host.shell(f"nft list table inet {table}"))[0])
-
-
-def memory(process: subprocess.Popen[bytes]) -> int:
-    """Its own resident bytes."""
-    status = Path(f"/proc/{process.pid}/status").read_text()
-    return 1024 * int(re.findall(r"RssAnon:\s*(\d+)", status)[0])
 
 
 class Tcp(unittest.TestCase):
@@ -93,6 +87,7 @@ class Tcp(unittest.TestCase):
         """Opens connections to the first node, which last as long as the process."""
         script = str(Path(__file__).with_name("connections.py"))
         arguments = [self.address(self.hosts[0]), kind, str(count), str(self.folder)]
+        (self.client.folder / kind).write_text("")
         process = self.client.spawn(kind, sys.executable, script, *arguments)
         until((self.client.folder / kind).read_text, "the connections are open")
         return process
@@ -161,6 +156,63 @@ class Tcp(unittest.TestCase):
             self.assertNotIn("failed: ", host.log())
         print(sum(it.log().count("suspected: ") for it in self.hosts), "suspicions")
 
+    def fill_uplink(self, kilobits: int, queue: str, congestion_control: str) -> None:
+        """One member publishes to four others as much as its uplink carries in 20 seconds."""
+        one = self.hosts[0]
+        one.shell(f"ip route change 10.9.0.0/24 dev eth0 congctl {congestion_control}")
+        self.start_cluster(5)
+        files = [self.subscribe(host) for host in self.hosts[1:]]
+        one.shell(f"tc qdisc add dev eth0 root tbf rate {kilobits}kbit burst 4000 latency {queue}")
+        line, count = "x" * 20_000, kilobits // 32
+        (self.folder / "bulk").write_text(f"{line}\n" * count)
+        one.shell(f"{COMMAND} publish --lines orders < {self.folder}/bulk")
+        until(lambda: all(it.read_text().count(line) == count for it in files), "all has arrived")
+        self.assertRegex(one.shell("tc -s qdisc show dev eth0"), "overlimits [1-9]")
+        for host in self.hosts:
+            self.assertNotIn("failed: ", host.log())
+
+    def test_a_full_uplink_with_a_short_queue_fails_no_member(self) -> None:
+        self.fill_uplink(256, "100ms", "cubic")
+
+    def test_a_full_uplink_with_a_long_queue_fails_no_member(self) -> None:
+        self.fill_uplink(512, "2s", "reno")
+
+    def test_a_tunnel_that_drops_large_packets_fails_no_member(self) -> None:
+        for host in [*self.hosts, self.client]:
+            host.shell("ip link set eth0 gso_max_segs 1")
+            drop(host, "tunnel", "iifname eth0 ip length > 1280")
+        self.start_cluster(3)
+        long = ["--all", "--within=60s", "x" * 5000]
+        for host in self.hosts:
+            self.assertIn("3 of 3", self.call(host, "send", *long))
+        via = [f"--via={self.seed}", *self.access]
+        self.assertIn("3 of 3", self.call(self.client, "send", *via, *long))
+        for host in self.hosts:
+            self.assertGreater(dropped(host, "tunnel"), 0)
+            self.assertNotIn("failed: ", host.log())
+
+    def test_both_ends_name_a_closed_port(self) -> None:
+        one, two = self.hosts[:2]
+        self.start_cluster(1)
+        self.hosts.append(two)
+        drop(two, "closed", "tcp dport 7101")
+        self.start(two)
+        until(lambda: f"connects back to {self.address(two)}" in two.log(), "the new node warns")
+        until(lambda: f"cannot connect to {self.address(two)}" in one.log(), "the seed warns")
+        two.shell("nft delete table inet closed")
+        self.await_members()
+
+    def test_dead_connections_give_their_slots_to_new_ones(self) -> None:
+        one, two = self.hosts[:2]
+        self.start_cluster(1)
+        for _ in range(2):
+            self.connect("member", 499)
+        self.hosts.append(two)
+        self.start(two)
+        self.await_members()
+        connections = one.status()["connections"]
+        self.assertEqual((connections["incoming"], connections["rejected"]), (640, 0))
+
     def test_an_idle_connection_takes_little_memory(self) -> None:
         [node] = self.start_cluster(1)
         before = memory(node)
@@ -168,7 +220,7 @@ class Tcp(unittest.TestCase):
         self.assertGreaterEqual(self.hosts[0].status()["connections"]["incoming"], 500)
         each = (memory(node) - before) // 500
         print(f"{type(self).__name__}: {each} bytes for each connection")
-        self.assertLess(each, 64_000)
+        self.assertLess(each, 24_000)
 
     def test_clients_and_silent_connections_leave_slots_for_members(self) -> None:
         one, two = self.hosts[:2]
