@@ -52,6 +52,7 @@ class Description(unittest.TestCase):
         ]:
             other.ask(*request.split(), data=b"\xff").raise_for_status()
         other.process.send_signal(signal.SIGSTOP)
+        os.waitpid(other.process.pid, os.WUNTRACED)
         unconfirmed = agent.ask("POST", "/messages?all&within_ms=200", data="frozen")
         other.process.send_signal(signal.SIGCONT)
         self.assertEqual(unconfirmed.status_code, 504)
