@@ -174,7 +174,9 @@ async fn ready(service: &Service) -> Response {
         (Err(NotReady::Founding), _) => MAY_BE_FOUND,
         (Err(NotReady::StoreFailed), _) => "the state of the protocols cannot be stored",
         (Err(NotReady::ProtocolStopped), _) => "a required protocol has stopped",
-        (Err(NotReady::InvalidCertificate), _) => "the node's certificate is no longer valid",
+        (Err(NotReady::InvalidCertificate), _) => {
+            "the node's certificate is revoked or has expired; install a new one"
+        }
         (Err(_), _) => "no other node of the cluster answers",
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",

@@ -114,8 +114,11 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             None => "",
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
+        let is_one_way = shown.connections.is_some_and(|it| it.outgoing > 0 && it.incoming == 0);
         if let Some(reason) = &shown.reason {
             output.say(format_args!("reason: {reason}"));
+        } else if shown.obstacle == Some(Obstacle::Joining) && is_one_way {
+            output.say("reason: no member connects back; check this node's firewall, --advertise, --label and key");
         } else if shown.obstacle == Some(Obstacle::Joining) && !shown.absent.is_empty() {
             output.say("reason: no seed answers, nor a member that it knew before its restart");
         } else if let Some(obstacle) = shown.obstacle {

@@ -91,7 +91,9 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         if !settings.is_encrypted() {
             warn_of_missing_key(settings.bind);
         }
-        settings.tls.iter().filter_map(|tls| tls.status().crl_warning).for_each(log_warn);
+        if let Some(warning) = settings.tls.as_ref().and_then(|tls| tls.status().crl_warning) {
+            log_warn(format_args!("warning: {warning}"));
+        }
         settings::report_ignored_variables();
         log_info("the settings are valid");
         if arguments.print || arguments.json {

@@ -15,6 +15,11 @@ const NAMED: usize = 8;
 
 /// The outcome of a message or a write as a sentence.
 pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
+    describe_with_live(proof, &[])
+}
+
+/// Like [`describe`], but never advises to remove a member whose address is in `live`.
+pub(crate) fn describe_with_live(proof: &Proof, live: &[String]) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let &Proof { have, of, doubt, .. } = proof;
         let doubt = Millionths((doubt * 1e6).round() as u32);
@@ -34,7 +39,7 @@ pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
                 write!(f, ", and too many others run without --data-dir; silent: {silent}")?;
             }
             Kind::Missed if !proof.unsupported.is_empty() => write!(f, "; silent: {silent}")?,
-            Kind::Missed => write!(f, "; silent: {silent}; {}", explain_miss(&proof.silent))?,
+            Kind::Missed => write!(f, "; silent: {silent}; {}", explain_miss(&proof.silent, live))?,
         }
         write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))?;
         match &proof.store_error {
@@ -44,17 +49,38 @@ pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
     })
 }
 
-/// Says why waiting longer for the `silent` members would not help, and what to do instead. Each
-/// entry is a member's address, optionally followed by a space and its name.
-fn explain_miss(silent: &[String]) -> String {
-    let (who, address) = match silent {
-        [only] => ("this member has", only.split(' ').next().unwrap_or(only)),
-        _ => ("too many of these members have", "ADDRESS"),
+/// Says why waiting longer for the `silent` members would not help, and what to do instead.
+fn explain_miss(silent: &[String], live: &[String]) -> String {
+    let is_live = |member: &String| live.iter().any(|it| it == address(member));
+    let (running, others): (Vec<_>, Vec<_>) = silent.iter().cloned().partition(is_live);
+    let unconfirmed = match &running[..] {
+        [] => return explain_absence(silent),
+        [only] => format!("{only} is live, but it or its subscriber did not confirm"),
+        all => format!("{} are live, but they or their subscribers did not confirm", some_of(all)),
     };
-    let forget = format!("rumormill members forget {}", quoted(address));
-    format!(
-        "{who} failed, left or skipped it; restart a failed member, or remove it with `{forget}`"
-    )
+    match &others[..] {
+        [] => unconfirmed,
+        all => format!("{unconfirmed}; not live: {}; {}", some_of(all), advise_on_failure(all)),
+    }
+}
+
+fn explain_absence(members: &[String]) -> String {
+    let who = if members.len() == 1 { "this member has" } else { "too many of these members have" };
+    format!("{who} failed, left or skipped it; {}", advise_on_failure(members))
+}
+
+fn advise_on_failure(members: &[String]) -> String {
+    let target = match members {
+        [only] => address(only),
+        _ => "ADDRESS",
+    };
+    let forget = format!("rumormill members forget {}", quoted(target));
+    format!("if a member is listed as failed, restart it, or remove it with `{forget}`")
+}
+
+/// Extracts the address from an entry of [`Proof::silent`], in which a name may follow it.
+fn address(member: &str) -> &str {
+    member.split(' ').next().unwrap_or(member)
 }
 
 /// Lists the first few names, followed by the number of the others.
@@ -101,6 +127,15 @@ mod tests {
         let outcome = outcome(Reach { have, of: 30, doubt: Millionths::ZERO, silent });
         let name = |peer: &SocketPeer| peer.address().port().to_string();
         Proof::of((member(1), Some(0)), &outcome, Duration::from_millis(410), name)
+    }
+
+    #[test]
+    fn forgetting_is_not_advised_for_a_live_member() {
+        let live = ["29".to_owned()];
+        let alone = describe_with_live(&proof(Outcome::Missed, 29), &live).to_string();
+        assert!(alone.ends_with("29 is live, but it or its subscriber did not confirm"), "{alone}");
+        let mixed = describe_with_live(&proof(Outcome::Missed, 28), &live).to_string();
+        assert!(mixed.contains("29 is live") && mixed.ends_with("forget 28`"), "{mixed}");
     }
 
     #[test]

@@ -271,7 +271,8 @@ impl Sender {
 
     fn chunk_limit(&self, now: Duration, limit: usize) -> usize {
         let reduced = self.reduced.filter(|(_, until)| now < *until);
-        reduced.map_or(limit - OVERHEAD, |(length, _)| length)
+        let full = limit - OVERHEAD;
+        reduced.map_or(full, |(length, _)| length.min(full))
     }
 
     /// Whether the acknowledgement fits into the packet.

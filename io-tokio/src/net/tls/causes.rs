@@ -123,7 +123,8 @@ pub(super) fn of_certificate(error: &CertificateError) -> String {
             }
             Some(IssuerNotCrlSigner) => "is from a CA that lacks the key usage cRLSign",
             Some(UnsupportedSignatureAlgorithmContext(_)) => {
-                "has an unsupported signature; sign with P-256, P-384, Ed25519 or RSA, and with SHA-256 or SHA-384"
+                "has an unsupported signature; sign with P-256, P-384, Ed25519 or RSA (RSA-PSS keys are not supported), \
+                 and with SHA-256 or SHA-384"
             }
             Some(error) => return format!("is invalid ({error})"),
         },

@@ -61,6 +61,13 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
 }
 
 fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
+    if cluster.connections().is_some_and(|it| it.outgoing > 0 && it.incoming == 0) {
+        return format!(
+            "cannot join through {seed}: this node connects to others, but none connects back; check that firewalls \
+             let members reach {}, and this node's --advertise, --label and key. This node keeps trying",
+            cluster.address()
+        );
+    }
     let config = cluster.config();
     let how = if config.overlay.is_some() { " with --overlay" } else { "" };
     let name = cluster.resolved_seeds().into_iter().find(|(_, found)| found.contains(&seed));

@@ -26,7 +26,7 @@ pub enum SendError {
     Deadlock,
     /// The node does not have the member list, so it cannot know the recipients.
     #[error(
-        "the node does not reach its cluster, so it does not know the members; wait if it has just started, check its seeds and the network"
+        "the node does not reach its cluster, so it does not know the members; wait if it has just started, otherwise check its seeds and the network"
     )]
     NotJoined,
     /// The member list may lack members; see [`Requirement::trust_member_list`](crate::cluster::Requirement::trust_member_list).
