@@ -66,7 +66,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
 #[tokio::main(flavor = "current_thread")]
 async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcome> {
     let mut errors = Errors::default();
-    let mut settings = Settings::noting(arguments, &mut errors).inspect_err(|_| {
+    let mut settings = Settings::noting(arguments, None, &mut errors).inspect_err(|_| {
         // Ignore a failure to start the log, and report the settings error instead.
         let _invalid = arguments.begin_log();
     })?;

@@ -88,6 +88,26 @@ fn a_missing_revocation_list_is_reported_by_a_reload_a_check_and_a_start() {
 }
 
 #[test]
+fn a_reload_succeeds_without_the_list_of_the_nodes_own_ca() {
+    let site = Site::new("tls-own-list", "root own; root other; issue a own");
+    site.pki.run("cat own.crt other.crt > ca.crt; lists own other > all.crl; touch a.toml");
+    let (mut a, _) = site.node("a", "--tls-crl all.crl --config a.toml");
+    site.pki.run("lists other > all.crl; echo 'name = \"renamed\"' > a.toml");
+    a.wait_for_stderr("the CA \"own\", whose earlier list stays");
+    a.signal("HUP");
+    a.wait_for_stderr("reloaded: name");
+}
+
+#[test]
+fn a_trusted_intermediate_ca_is_accepted_with_a_warning_if_its_root_has_no_list() {
+    let site = Site::new("tls-root-list", "root top; intermediate middle top; issue a middle");
+    site.pki.run("cat top.crt middle.crt > ca.crt; lists middle > all.crl");
+    let checked = site.finish(&format!("run --check-config {} --tls-crl all.crl", flags("a")));
+    let warning = "the CA \"top\", whose intermediate CAs in the CA file stay trusted";
+    assert!(checked.code == Some(0) && checked.err.contains(warning), "{checked:?}");
+}
+
+#[test]
 fn a_node_that_alone_restarts_with_tls_names_the_transport() {
     let site = Site::new("tls-alone", "root ca; issue a ca");
     let mut seed = site.start("run --probe-interval 100ms");

@@ -98,6 +98,7 @@ impl TlsConfig {
     ///
     /// Certificates from a CA without a CRL are refused. If a CA's CRL disappears from the file, a
     /// reload keeps the earlier CRL. The [status](CertificateStatus::crl_warning) reports both cases.
+    /// An intermediate CA in the file of trusted CAs stays trusted without its issuer's CRL.
     pub fn crl(self, path: impl Into<PathBuf>) -> Self {
         Self { crl: Some(path.into()), ..self }
     }
@@ -115,7 +116,17 @@ impl Tls {
     /// # Errors
     /// If a file cannot be used, or a peer with the same settings would refuse the certificate.
     pub fn load(config: TlsConfig) -> Result<Self, TlsError> {
-        Ok(Self { files: Watched::start(Mutual(config))?, turns: Turns::default() })
+        Ok(Self { files: Watched::start(Mutual(config), None)?, turns: Turns::default() })
+    }
+
+    /// Reads the files for a later [`replace`](Self::replace), without changing `self`. Like a reload,
+    /// this keeps the current revocation list of a CA that has none in the file. This blocks.
+    ///
+    /// # Errors
+    /// As for [`load`](Self::load).
+    pub fn load_replacement(&self, config: TlsConfig) -> Result<Self, TlsError> {
+        let files = Watched::start(Mutual(config), Some(&self.files.current().loaded))?;
+        Ok(Self { files, turns: Turns::default() })
     }
 
     /// Reads the files again at once. This blocks.

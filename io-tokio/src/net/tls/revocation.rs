@@ -1,7 +1,9 @@
 //! The certificate revocation lists (CRLs) that are in force.
 //!
-//! A node with lists refuses every certificate from a CA without a list. A file that has lost one
+//! A node with lists refuses the certificates from a CA without a list. A file that has lost one
 //! CA's list would therefore split the cluster, so a reload keeps that CA's earlier list.
+//!
+//! An intermediate CA in the CA file is a trust anchor, and stays trusted without its issuer's list.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -54,10 +56,20 @@ impl RevocationLists {
     }
 
     /// A warning if the file at `path` lacks the list of a CA with one of these `subjects`.
-    pub(super) fn warning(&self, path: &Path, subjects: &BTreeSet<&[u8]>) -> Option<String> {
+    /// `parents` has the subjects of the CAs that have issued the certificate of another trusted CA.
+    pub(super) fn warning(
+        &self,
+        path: &Path,
+        subjects: &BTreeSet<&[u8]>,
+        parents: &[&[u8]],
+    ) -> Option<String> {
         let describe = |ca: &&[u8]| {
             let effect = match has_issuer(&self.kept, ca) {
                 true => "whose earlier list stays in force only until the node restarts",
+                false if parents.contains(ca) => {
+                    "whose intermediate CAs in the CA file stay trusted even if they are revoked, \
+                     while its other certificates are refused"
+                }
                 false => "whose certificates are therefore refused",
             };
             format!("{}, {effect}", describe_ca(ca))

@@ -37,7 +37,7 @@ impl ServerCertificate {
         certificate: impl Into<PathBuf>,
         key: impl Into<PathBuf>,
     ) -> Result<Self, TlsError> {
-        Watched::start(Paths { certificate: certificate.into(), key: key.into() }).map(Self)
+        Watched::start(Paths { certificate: certificate.into(), key: key.into() }, None).map(Self)
     }
 
     /// Switches to the certificate files of `other`, and watches them from now on. Returns whether

@@ -61,7 +61,10 @@ impl Trust {
         let trusted: BTreeSet<_> = trusted.map(|it| &*it.subject).collect();
         // Verification ends at the first trusted CA, so the CAs above that one need no list.
         let own = chain.iter().map(|it| it.issuer()).take_while(|it| !trusted.contains(it));
-        self.crls.warning(crl, &own.chain(trusted.iter().copied()).collect())
+        let cas: Vec<_> = self.certificates.iter().flat_map(EndEntityCert::try_from).collect();
+        let intermediates = cas.iter().filter(|it| it.issuer() != it.subject());
+        let parents: Vec<_> = intermediates.map(|it| it.issuer()).collect();
+        self.crls.warning(crl, &own.chain(trusted.iter().copied()).collect(), &parents)
     }
 
     /// Verifies a chain and its name. Returns the earliest expiry in the chain.

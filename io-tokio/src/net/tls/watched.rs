@@ -55,8 +55,8 @@ type Stamp = (u64, Option<SystemTime>, (u64, i64, i64));
 
 impl<F: Files> Watched<F> {
     /// Loads the files, and starts the polling thread. The thread ends after the result is dropped.
-    pub(super) fn start(files: F) -> Result<Arc<Self>, TlsError> {
-        let watched = Arc::new(Self(watch::Sender::new(Version::read(files, None)?)));
+    pub(super) fn start(files: F, in_use: Option<&F::Loaded>) -> Result<Arc<Self>, TlsError> {
+        let watched = Arc::new(Self(watch::Sender::new(Version::read(files, in_use)?)));
         let weak = Arc::downgrade(&watched);
         let thread = thread::Builder::new().name("rumormill-tls".into());
         thread.spawn(move || Self::follow(&weak)).map_err(TlsError::Thread)?;

@@ -78,15 +78,10 @@ pub(super) fn settings_after_move(
     before: Settings,
     node: &Cluster,
 ) -> Settings {
-    let mut settings = Settings::of(arguments).unwrap_or_else(|error| {
+    let mut settings = Settings::of(arguments, node.tls()).unwrap_or_else(|error| {
         warn_unchanged(&error);
         Settings { config: node.config(), keys: node.key_ring(), ..before }
     });
     settings.config.tags = node.config().tags;
-    if let (Some(in_use), Some(new)) = (node.tls(), &mut settings.tls) {
-        // Keep the revocation lists that the file has lost, as a reload does.
-        in_use.replace(new);
-        new.clone_from(in_use);
-    }
     settings
 }

@@ -198,18 +198,23 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// The settings. The error has a line for each invalid setting.
-    pub(super) fn of(arguments: &Arguments) -> Result<Self> {
+    /// The settings. The error has a line for each invalid setting. A running node passes
+    /// `tls_in_use`, which supplies the revocation lists that have disappeared from their file.
+    pub(super) fn of(arguments: &Arguments, tls_in_use: Option<&Tls>) -> Result<Self> {
         let mut errors = Errors::default();
-        let settings = Self::noting(arguments, &mut errors)?;
+        let settings = Self::noting(arguments, tls_in_use, &mut errors)?;
         errors.conclude(settings)
     }
 
     /// Reads the settings. Each invalid value is recorded in `errors` and replaced by its default.
     /// Fails only if a source of settings cannot be read.
-    pub(super) fn noting(arguments: &Arguments, errors: &mut Errors) -> Result<Self> {
+    pub(super) fn noting(
+        arguments: &Arguments,
+        tls_in_use: Option<&Tls>,
+        errors: &mut Errors,
+    ) -> Result<Self> {
         let file = arguments.base()?;
-        Self::merged(&arguments.flags, file, &arguments.directory()?, errors)
+        Self::merged(&arguments.flags, file, &arguments.directory()?, tls_in_use, errors)
     }
 
     /// A builder for a node with these settings.
@@ -252,9 +257,15 @@ impl Settings {
 
     /// Merges the flags with the settings file, which lies in `directory`. A flag overrides the
     /// file.
-    fn merged(flags: &Flags, file: Flags, directory: &Path, errors: &mut Errors) -> Result<Self> {
+    fn merged(
+        flags: &Flags,
+        file: Flags,
+        directory: &Path,
+        tls_in_use: Option<&Tls>,
+        errors: &mut Errors,
+    ) -> Result<Self> {
         let (transport, mutual) = (flags.transport.or(file.transport), mutual_tls(flags, &file));
-        let tls = mutual.config(transport).and_then(|it| Ok(it.map(Tls::load).transpose()?));
+        let tls = load_tls(&mutual, transport, tls_in_use);
         let has_tls = !matches!(tls, Ok(None));
         let transport = if has_tls { Transport::Tcp } else { transport.unwrap_or_default() };
         let config = config(flags, &file, transport, errors);
@@ -361,6 +372,18 @@ fn mutual_tls(flags: &Flags, file: &Flags) -> MutualTls {
         tls_crl: flags.tls_crl.clone().or(file.tls_crl.clone()),
         tls_name: if flags.tls_name.is_empty() { file } else { flags }.tls_name.clone(),
     }
+}
+
+fn load_tls(
+    mutual: &MutualTls,
+    transport: Option<Transport>,
+    in_use: Option<&Tls>,
+) -> Result<Option<Tls>> {
+    let load = |config| match in_use {
+        Some(tls) => tls.load_replacement(config),
+        None => Tls::load(config),
+    };
+    Ok(mutual.config(transport)?.map(load).transpose()?)
 }
 
 fn addressed(bind: SocketAddr, advertise: Option<&str>) -> ClusterBuilder {
