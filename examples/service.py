@@ -27,6 +27,7 @@ http = requests.Session()
 http.headers["Authorization"] = f"Bearer {os.environ['RUMORMILL_HTTP_TOKEN']}"
 
 peers: dict[str, str] = {}
+may_take_over = True
 exit_status: Queue[int | str] = Queue()
 
 
@@ -34,7 +35,9 @@ def call(method: str, path: str, **options: Any) -> requests.Response:
     response = http.request(method, agent + path, timeout=30, **options)
     if response.ok or response.status_code == 504:  # 504: sent, but not confirmed
         return response
-    failure = ConnectionError if response.status_code >= 500 else RuntimeError
+    # 409: another connection still answers the query.
+    is_temporary = response.status_code >= 500 or response.status_code == 409
+    failure = ConnectionError if is_temporary else RuntimeError
     raise failure(f"{method} {path}: {response.status_code} {response.text.strip()}")
 
 
@@ -75,8 +78,12 @@ def watch_peers() -> None:
 
 
 def answer_queries() -> None:
-    for event in events("/respond/address?take_over"):
-        if event["event"] == "query":
+    """Takes over only once, so that an instance that reconnects cannot evict its replacement."""
+    global may_take_over
+    for event in events("/respond/address?take_over" if may_take_over else "/respond/address"):
+        if event["event"] == "responding":
+            may_take_over = False
+        elif event["event"] == "query":
             http.post(f"{agent}/reply/{event['id']}", data=address, timeout=30)  # 404 if too late
         elif event.get("replaced"):
             print("a newer instance has taken over", flush=True)

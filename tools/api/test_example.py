@@ -83,6 +83,23 @@ class Example(unittest.TestCase):
         self.assertEqual(old.process.wait(PATIENCE), 0)
         self.assertEqual(reply(agent), "a:81")
 
+    def test_an_old_version_that_reconnects_does_not_evict_the_new_one(self) -> None:
+        (agent,) = cluster(self, 1)
+        old = Program(self, sys.executable, EXAMPLE, agent.url, "web-1", "a:80")
+        until(lambda: reply(agent) == "a:80", "the old version answers")
+        old.process.send_signal(signal.SIGSTOP)
+        agent.process.kill()
+        agent.process.wait()
+        agent = Agent(self, "--expected-size=1", http=agent.url.removeprefix("http://"))
+        new = Program(self, sys.executable, EXAMPLE, agent.url, "web-2", "a:81")
+        until(lambda: reply(agent) == "a:81", "the new version answers")
+
+        old.process.send_signal(signal.SIGCONT)
+        old.says("/respond/address: 409")
+        self.assertEqual(reply(agent), "a:81")
+        new.process.kill()
+        until(lambda: reply(agent) == "a:80", "the old version answers again")
+
     def test_a_service_with_a_wrong_token_exits(self) -> None:
         (agent,) = cluster(self, 1)
         python = ("env", "RUMORMILL_HTTP_TOKEN=wrong", sys.executable)
