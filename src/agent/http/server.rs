@@ -82,7 +82,7 @@ pub enum HttpError {
 /// node stops. On a loopback address, any local user can read the map, broadcasts and topics, unless the options
 /// [require the token](HttpOptions::require_token).
 ///
-/// The process's limit of open files should be at least 4,096. With a lower limit, the server
+/// The process's limit of open files should be at least 5,824. With a lower limit, the server
 /// admits fewer clients.
 ///
 /// # Errors

@@ -16,7 +16,6 @@ pub(in crate::agent) mod descriptors;
 mod operation;
 mod pool;
 
-use std::array;
 use std::future::pending;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -39,9 +38,6 @@ const ARRIVALS: usize = 64;
 /// The number of slots for new HTTP connections, if file descriptors are plentiful. An HTTP client
 /// may open its whole pool of connections before it sends a request on any of them.
 const HTTP_ARRIVALS: usize = 256;
-
-/// The number of common slots for the running operations of each class, per server.
-const OPERATIONS: usize = 128;
 
 /// How long an operation may queue for a slot. This is less than the five seconds after which many
 /// clients give up, so that they learn the reason.
@@ -79,7 +75,8 @@ pub(in crate::agent) enum Kind {
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum Full {
     #[error(
-        "the limit of {OPERATIONS} {} in progress is reached, so nothing was done; try again later",
+        "the limit of {} {} in progress is reached, so nothing was done; try again later",
+        .0.common_slots(),
         .0.plural()
     )]
     Operations(Class),
@@ -113,7 +110,7 @@ struct Pools {
     /// The connections of all operations, whether these run or queue.
     connections: Pool,
     /// The running operations of each class.
-    running: [Pool; Class::COUNT],
+    running: [Pool; Class::ALL.len()],
     closing: Arc<Semaphore>,
     kept: Arc<Semaphore>,
 }
@@ -160,7 +157,7 @@ impl Slots {
         let [arrivals, closing, kept] =
             [arrival_limit, CLOSING, KEPT].map(Semaphore::new).map(Arc::new);
         let connections = Pool::new(operations - operations / 4, operations / 4);
-        let running = array::from_fn(|_| Pool::new(OPERATIONS, OPERATIONS / 4));
+        let running = Class::ALL.map(|it| Pool::new(it.common_slots(), it.reserved_slots()));
         let pools =
             Arc::new(Pools { arrivals, arrival_limit, connections, running, closing, kept });
         Self { pools, has_waiter: watch::Sender::new(false), grace }
@@ -341,12 +338,27 @@ mod tests {
                 Err(_) => break slot,
             }
         };
-        assert_eq!(held.len(), OPERATIONS + 4);
+        assert_eq!(held.len(), Class::Query.common_slots() + 4);
         further.admit(Kind::Immediate).await?;
         let mut queued = pin!(further.admit(query()));
         assert!(timeout(QUEUE_TIMEOUT / 2, &mut queued).await.is_err());
         held[0].admit(Kind::Stream).await?;
         queued.await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn long_requests_have_few_slots() {
+        let (slots, mut held) = (Slots::with_connections(GRACE, 1000), Vec::new());
+        let refusal = loop {
+            let slot = slots.acquire().await;
+            let in_new_lane = Operation::new(Class::Publication, held.len(), 1 << 20, false);
+            match slot.admit(Kind::Operation(in_new_lane)).await {
+                Ok(()) => held.push(slot),
+                Err(full) => break full.to_string(),
+            }
+        };
+        assert_eq!(held.len(), 56);
+        assert!(refusal.contains("48 long requests"), "{refusal}");
     }
 
     #[tokio::test(start_paused = true)]

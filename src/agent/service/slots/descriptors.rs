@@ -2,6 +2,11 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use super::{ARRIVALS, HTTP_ARRIVALS};
+
+/// The number of servers: the HTTP server and the control socket.
+const SERVERS: u64 = 2;
+
 /// The number of slots for streams. This limit is process-wide, like the limit on file descriptors.
 pub(super) const STREAMS: u64 = 2048;
 
@@ -12,14 +17,18 @@ const RESERVED: u64 = 512;
 /// The number of connections for operations that `RESERVED` includes, per server.
 const MIN_OPERATIONS: u64 = 128;
 
-/// The number of further connections for operations, if the limit of open files allows them.
+/// The number of further connections for operations, per server, if the limit of open files allows
+/// them.
 const MORE_OPERATIONS: u64 = 1536;
+
+/// The number of new HTTP connections that `RESERVED` does not include.
+const MORE_ARRIVALS: u64 = (HTTP_ARRIVALS - ARRIVALS) as u64;
 
 /// The file descriptors that the node needs for its own connections.
 static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
 pub(super) fn needed_descriptors() -> u64 {
-    STREAMS + RESERVED + MORE_OPERATIONS + CONNECTIONS.load(Relaxed)
+    STREAMS + RESERVED + MORE_ARRIVALS + SERVERS * MORE_OPERATIONS + CONNECTIONS.load(Relaxed)
 }
 
 /// The number of file descriptors that the servers may use: the process's limit, minus those for
@@ -30,10 +39,11 @@ pub(super) fn server_descriptors() -> u64 {
 }
 
 /// The number of connections, per server, whose operations may run or queue. If the limit of open
-/// files is low, operations overbook an eighth of it, since the other pools are rarely all full.
+/// files is low, each server overbooks an eighth of it, since the other pools are rarely all full.
 pub(super) fn operation_limit(descriptors: u64) -> usize {
-    let spare = descriptors.saturating_sub(RESERVED + STREAMS).max(descriptors / 8);
-    (MIN_OPERATIONS + spare.min(MORE_OPERATIONS)) as usize
+    let spare = descriptors.saturating_sub(RESERVED + STREAMS + MORE_ARRIVALS);
+    let share = (spare / SERVERS).max(descriptors / 8);
+    (MIN_OPERATIONS + share.min(MORE_OPERATIONS)) as usize
 }
 
 pub(super) fn stream_limit(descriptors: u64) -> u64 {
@@ -95,7 +105,7 @@ mod tests {
 
     #[test]
     fn operations_get_the_descriptors_that_streams_leave() {
-        let limits = [256, 1024, 2560, 4096, u64::MAX].map(operation_limit);
-        assert_eq!(limits, [160, 256, 448, 1664, 1664]);
+        let limits = [256, 1024, 2560, 4096, 5824, u64::MAX].map(operation_limit);
+        assert_eq!(limits, [160, 256, 448, 800, 1664, 1664]);
     }
 }

@@ -36,7 +36,27 @@ pub(in crate::agent) struct Operation {
 }
 
 impl Class {
-    pub(super) const COUNT: usize = Self::Upload as usize + 1;
+    /// All classes, in the order of their declaration.
+    pub(super) const ALL: [Self; Self::Upload as usize + 1] = [
+        Self::Read,
+        Self::Write,
+        Self::Broadcast,
+        Self::Publication,
+        Self::Query,
+        Self::Reply,
+        Self::Upload,
+    ];
+
+    /// The number of slots, per server, that any lane may take. Uploads get fewer slots, because each
+    /// upload can hold 1 MiB while it waits.
+    pub(super) fn common_slots(self) -> usize {
+        if self == Self::Upload { 48 } else { 128 }
+    }
+
+    /// The number of further slots, of which each lane may take only its quota.
+    pub(super) fn reserved_slots(self) -> usize {
+        if self == Self::Upload { 8 } else { 32 }
+    }
 
     pub(super) fn plural(self) -> &'static str {
         match self {
