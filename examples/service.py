@@ -1,6 +1,6 @@
 """A service beside an agent: it registers, watches its peers, answers a query and broadcasts.
 
-The service reconnects when its agent restarts. It exits when a newer instance takes over its query.
+The service reconnects when its agent restarts. It exits when another instance takes over its query.
 
 Usage: RUMORMILL_HTTP_TOKEN=... python3 service.py http://127.0.0.1:8080 web-1 10.0.0.1:80
 """
@@ -86,7 +86,7 @@ def answer_queries() -> None:
         elif event["event"] == "query":
             http.post(f"{agent}/reply/{event['id']}", data=address, timeout=30)  # 404 if too late
         elif event.get("replaced"):
-            print("a newer instance has taken over", flush=True)
+            print("another instance has taken over", flush=True)
             exit_status.put(0)
             return
 
