@@ -32,6 +32,6 @@ fuzz_target!(|rest: &[u8]| {
     check::<topics::Message>(&datagram);
     check::<queries::Message>(&datagram);
     check::<gauges::Message<SocketPeer>>(&datagram);
-    check::<handover::Message>(&datagram);
+    check::<handover::Envelope<SocketPeer>>(&datagram);
     check::<path::Packet>(&datagram);
 });

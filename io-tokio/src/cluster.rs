@@ -353,7 +353,9 @@ impl Cluster {
     /// node flushes what it has sent and [drains](placement::Placement::drain) its shards. Then it
     /// announces its departure. Once polled, the departure goes on even if the future is dropped.
     ///
-    /// The flush takes longer while a [lagging](Config::lag_allowance) subscriber is catching up.
+    /// The flush takes longer while shards are moving, or a [lagging](Config::lag_allowance)
+    /// subscriber is catching up. Shards that no member takes are
+    /// [stopped](placement::ShardState::stop_as_last_holder).
     ///
     /// The flush also waits for running query handlers. A handler that awaited this call would thus
     /// wait for itself, so it should spawn the call instead.
@@ -377,8 +379,8 @@ impl Cluster {
         self.shared.lock().endpoint.flushed()
     }
 
-    /// As [`leave`](Self::leave), with a firm timeout: a lagging subscriber does not extend the
-    /// flush.
+    /// As [`leave`](Self::leave), with a firm timeout: neither moving shards nor a lagging
+    /// subscriber extend the flush.
     ///
     /// # Errors
     /// The messages that a live member has not confirmed.

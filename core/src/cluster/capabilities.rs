@@ -61,11 +61,14 @@ pub enum Capability {
     /// The member reads batches that hold several topics. Members without this capability get one
     /// batch per topic.
     Multiplexing,
+    /// The member can hand [shards](super::placement) over through a third member, and forwards
+    /// such handovers for others.
+    Forwarding,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -74,6 +77,7 @@ impl Capability {
         Self::Hosting,
         Self::Relaying,
         Self::Multiplexing,
+        Self::Forwarding,
     ];
 
     fn bit(self) -> u64 {
@@ -92,6 +96,7 @@ impl fmt::Display for Capability {
             Self::Hosting => "hosting",
             Self::Relaying => "relaying",
             Self::Multiplexing => "multiplexing",
+            Self::Forwarding => "forwarding",
         })
     }
 }
@@ -131,6 +136,9 @@ pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, Con
         Some((shorter, _)) if length(&text) > limit => shorter,
         _ => text.trim_end_matches('/'),
     };
+    // The bits of release 0.1.3 take one digit less, and tags that fitted then must still fit.
+    let without_forwarding = text.replacen(&format!("/{bits:x}/"), "/ff/", 1);
+    let text = if length(text) > limit { without_forwarding.as_str() } else { text };
     let length = length(text);
     if length > limit {
         return Err(ConfigError::NoSpaceForZone { excess: length - limit });
@@ -192,6 +200,11 @@ impl Member {
         self.announced(3) == Some(MTU)
     }
 
+    /// Whether the member is known to accept and forward the relayed messages of a handover.
+    pub(super) fn forwards(&self) -> bool {
+        self.relays() && !self.lacks(Capability::Forwarding)
+    }
+
     /// The member's receive window for publications, in bytes. `None` without a memory limit.
     pub(super) fn window(&self) -> Option<u64> {
         self.announced(4)?.parse().ok()
@@ -226,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_later_release_is_read_and_an_earlier_one_has_no_capabilities() {
-        let later = member(Profile::new("", [(TAG, "7.1.0/ff02/more")]).expect("it is valid"));
+        let later = member(Profile::new("", [(TAG, "7.1.0/ff000002/more")]).expect("it is valid"));
         assert_eq!(later.release(), Some("7.1.0"));
         assert_eq!(later.capabilities(), Some([Capability::Map].into()));
         let earlier = member(Profile::default());

@@ -57,6 +57,8 @@ pub(crate) struct NodeView {
     /// The members on the list for which the application has had an [`Event::Joined`].
     reported: BTreeSet<SocketPeer>,
     pub(super) separations: Separations,
+    /// Whether the application has shards that it has not stopped.
+    pub(super) runs_shards: bool,
 }
 
 impl NodeView {
@@ -78,6 +80,7 @@ impl NodeView {
             has_changed: false,
             reported: BTreeSet::new(),
             separations,
+            runs_shards: false,
         }
     }
 

@@ -27,6 +27,8 @@
 //! if all have answered twice, and no list version changed between the two answers
 //!   a missing shard is new or lost if no answer named it: start it with an empty state
 //! when the list changes: begin the check anew
+//!
+//! when the link to a participant fails: exchange all these messages through another member
 //! ```
 //!
 //! A shard has at most one holder and keeps its state, provided that no participant crashes or is
@@ -46,11 +48,15 @@ use crate::{Context, Peer, Protocol, Ticks};
 mod check;
 mod interface;
 mod messages;
+mod pacing;
+mod routes;
 mod transfer;
 
 use check::Check;
 pub use interface::{MAX_SHARDS, MAX_STATE, Notice, Origin, Request, Settings, Shard, Timer, View};
-pub use messages::{Answer, Chunk, Message, Pass, Position};
+pub use messages::{Answer, Chunk, Envelope, Leg, Message, Pass, Position};
+use pacing::Pacing;
+use routes::{Routes, send_through};
 use transfer::{Inbound, Outbound};
 
 /// One node's state in the handover of one set of shards.
@@ -77,6 +83,8 @@ pub struct Handover<P: Peer> {
     number: u64,
     outbound: BTreeMap<P, Outbound>,
     inbound: BTreeMap<P, Inbound>,
+    pacing: Pacing,
+    routes: Routes<P>,
     check: Check<P>,
     is_drained: bool,
     /// The delay of [`Timer::Repeat`], if that is armed.
@@ -90,6 +98,7 @@ impl<P: Peer> Handover<P> {
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
+            pacing: Pacing::new(&settings),
             settings,
             view: View::default(),
             held: BTreeSet::new(),
@@ -101,6 +110,7 @@ impl<P: Peer> Handover<P> {
             number: 0,
             outbound: BTreeMap::new(),
             inbound: BTreeMap::new(),
+            routes: Routes::direct(),
             check: Check::new(0),
             is_drained: false,
             backoff: None,
@@ -143,6 +153,26 @@ impl<P: Peer> Handover<P> {
         self.is_drained
     }
 
+    /// Whether the application has been asked to release the shard, and has not done so yet.
+    #[must_use]
+    pub fn is_releasing(&self, shard: Shard) -> bool {
+        self.releasing.contains_key(&shard)
+    }
+
+    /// The participants to which this node keeps repeating an offer, a poll or a check.
+    #[must_use]
+    pub fn awaited(&self) -> BTreeSet<P> {
+        let owners = self.offered.iter().filter_map(|it| self.view.owner(*it));
+        let asked = self.unclear().filter(|_| self.needs_check());
+        owners.chain(self.outbound.keys().copied()).chain(asked).collect()
+    }
+
+    /// The member that relays this node's requests to a participant. `None` on a direct route.
+    #[must_use]
+    pub fn relay(&self, to: P) -> Option<P> {
+        self.routes.relay(to)
+    }
+
     fn lacks(&self, me: P, shard: Shard) -> bool {
         self.view.owner(shard) == Some(me)
             && !self.held.contains(&shard)
@@ -154,6 +184,7 @@ impl<P: Peer> Handover<P> {
         let view = &self.view;
         self.is_drained &= view.is_draining;
         self.inbound.retain(|from, _| view.others.contains(from));
+        self.routes.retain(&view.others);
         self.wanted.clear();
         self.oversized.retain(|it| view.owner(*it) == before.owner(*it));
         let is_free = |it: &Shard| !self.releasing.contains_key(it) && !self.oversized.contains(it);
@@ -208,16 +239,21 @@ impl<P: Peer> Handover<P> {
         for &shard in &self.offered {
             offers.entry(self.view.owners[shard as usize]).or_default().push(shard);
         }
-        offers.into_iter().for_each(|(to, shards)| context.send(Message::Offer(shards), &[to]));
+        for (to, shards) in offers {
+            self.routes.send(context, Message::Offer(shards), to);
+        }
     }
 
-    fn on_offer(&self, context: &mut Cx<'_, P>, from: P, mut shards: Vec<Shard>) {
+    fn on_offer(
+        &self,
+        context: &mut Cx<'_, P>,
+        from: P,
+        mut shards: Vec<Shard>,
+    ) -> Option<Message> {
         shards.retain(|it| self.view.owner(*it).is_some());
         context.notify(Notice::HeldBy(from, shards.clone()));
         shards.retain(|it| self.view.owner(*it) == Some(context.me()));
-        if !shards.is_empty() {
-            context.send(Message::Want(shards), &[from]);
-        }
+        (!shards.is_empty()).then_some(Message::Want(shards))
     }
 
     fn on_want(&mut self, from: P, mut shards: Vec<Shard>) {
@@ -227,19 +263,33 @@ impl<P: Peer> Handover<P> {
 
     /// Asks the application to release requested shards. Nobody serves a released shard until it
     /// arrives, so shards are released only while their receiver's window has capacity.
-    fn release(&mut self, context: &mut Cx<'_, P>) {
+    ///
+    /// Each admitted receiver gets `at_least` new releases, even beyond the limit of the pacing.
+    fn release(&mut self, context: &mut Cx<'_, P>, at_least: u32) {
+        let (limit, most) = (self.pacing.limit(&self.settings), self.settings.releases);
+        let full = self.outbound.iter().filter(|(_, it)| it.is_full(&self.settings)).map(|it| it.0);
+        let mut receivers = BTreeSet::from_iter(full.chain(self.releasing.values()).copied());
+        let mut is_throttled = false;
         for (&to, wanted) in &mut self.wanted {
             let outbound = self.outbound.get(&to);
             if outbound.is_some_and(|it| it.is_full(&self.settings)) {
                 continue;
             }
-            let busy = self.releasing.values().filter(|it| **it == to).count();
+            if !receivers.contains(&to) && !self.pacing.admits(&self.settings, receivers.len()) {
+                is_throttled |= !wanted.is_empty();
+                continue;
+            }
+            let busy = self.releasing.values().filter(|it| **it == to).count() as u32;
+            let allowed = limit.max(busy + at_least).min(most);
             let free = wanted.extract_if(.., |it| outbound.is_none_or(|sent| !sent.contains(*it)));
-            for shard in free.take(self.settings.releases as usize - busy) {
+            for shard in free.take((allowed - busy) as usize) {
                 self.releasing.insert(shard, to);
+                receivers.insert(to);
                 context.notify(Notice::Release(shard));
             }
+            is_throttled |= allowed < most && !wanted.is_empty();
         }
+        self.pacing.set_throttled(context, &self.settings, is_throttled);
     }
 
     fn on_released(&mut self, context: &mut Cx<'_, P>, shard: Shard, state: Bytes) {
@@ -254,6 +304,7 @@ impl<P: Peer> Handover<P> {
             self.start(context, shard, Origin::Kept(state));
         } else {
             self.held.remove(&shard);
+            self.pacing.observe(state.len() as u32);
             self.number += 1;
             self.outbound.entry(to).or_default().push(shard, self.number, state);
             self.transmit(context, to);
@@ -264,17 +315,17 @@ impl<P: Peer> Handover<P> {
     fn transmit(&mut self, context: &mut Cx<'_, P>, to: P) {
         let Some(outbound) = self.outbound.get_mut(&to) else { return };
         while let Some(chunk) = outbound.next_chunk(&self.settings) {
-            context.send(Message::Give(chunk), &[to]);
+            self.routes.send(context, Message::Give(chunk), to);
         }
     }
 
-    fn on_chunk(&mut self, context: &mut Cx<'_, P>, from: P, chunk: Chunk) {
+    fn on_chunk(&mut self, context: &mut Cx<'_, P>, from: P, chunk: Chunk) -> Option<Message> {
         let inbound = self.inbound.entry(from).or_default();
-        let Some((end, state)) = inbound.append(&chunk, &self.settings) else { return };
+        let (end, state) = inbound.append(&chunk, &self.settings)?;
         if let Some(state) = state {
             self.accept(context, end.shard, state, Origin::Received);
         }
-        context.send(Message::Got(end), &[from]);
+        Some(Message::Got(end))
     }
 
     fn on_got(&mut self, context: &mut Cx<'_, P>, to: P, end: Position) {
@@ -300,10 +351,14 @@ impl<P: Peer> Handover<P> {
         }
     }
 
+    /// The participants that have not answered the check, or have named a shard.
+    fn unclear(&self) -> impl Iterator<Item = P> {
+        self.view.others.iter().copied().filter(|it| !self.check.is_clear(it))
+    }
+
     fn ask(&self, context: &mut Cx<'_, P>) {
-        let View { ref others, fingerprint, .. } = self.view;
-        let open = Vec::from_iter(others.iter().copied().filter(|it| !self.check.is_clear(it)));
-        context.send(Message::Check { pass: self.check.pass(), fingerprint }, &open);
+        let check = Message::Check { pass: self.check.pass(), fingerprint: self.view.fingerprint };
+        self.unclear().for_each(|to| self.routes.send(context, check.clone(), to));
     }
 
     fn answer(&self, asker: P) -> Answer {
@@ -321,7 +376,7 @@ impl<P: Peer> Handover<P> {
                 self.is_drained = true;
                 context.notify(Notice::Drained);
             }
-        } else if self.check.answers() == self.view.others.len() {
+        } else if self.check.is_complete(self.view.others.len()) {
             match self.check.end_pass(&self.missing) {
                 Some(lost) => {
                     lost.into_iter().for_each(|it| self.start(context, it, Origin::Empty))
@@ -334,7 +389,7 @@ impl<P: Peer> Handover<P> {
     fn repeat(&mut self, context: &mut Cx<'_, P>) {
         self.offer(context);
         for (&to, outbound) in &self.outbound {
-            outbound.in_flight().for_each(|end| context.send(Message::Poll(end), &[to]));
+            outbound.in_flight().for_each(|end| self.routes.send(context, Message::Poll(end), to));
         }
         if self.needs_check() {
             self.ask(context);
@@ -364,7 +419,7 @@ impl<P: Peer> Handover<P> {
     /// Runs after every event: releases shards, evaluates the check, and keeps the repeat timer
     /// armed only while work remains.
     fn advance(&mut self, context: &mut Cx<'_, P>) {
-        self.release(context);
+        self.release(context, 0);
         self.wanted.retain(|_, it| !it.is_empty());
         self.outbound.retain(|_, it| !it.is_empty());
         if self.needs_check() {
@@ -379,42 +434,59 @@ impl<P: Peer> Handover<P> {
         if !self.needs_check() {
             self.check.forget();
         }
-    }
-}
-
-impl<P: Peer> Protocol<P> for Handover<P> {
-    type Message = Message;
-    type Timer = Timer;
-    type Request = Request<P>;
-    type Notice = Notice<P>;
-
-    fn on_message(&mut self, context: &mut Cx<'_, P>, from: P, message: Message) {
-        if !self.view.others.contains(&from) {
-            return;
+        // Links and sizes may have changed by the time that shards move again.
+        if is_idle && self.releasing.is_empty() {
+            (self.routes, self.pacing) = (Routes::direct(), Pacing::new(&self.settings));
         }
+    }
+
+    /// Handles a participant's message, and returns the reply.
+    fn receive(&mut self, context: &mut Cx<'_, P>, from: P, message: Message) -> Option<Message> {
         match message {
-            Message::Offer(shards) => self.on_offer(context, from, shards),
+            Message::Offer(shards) => return self.on_offer(context, from, shards),
             Message::Want(shards) => self.on_want(from, shards),
             Message::Give(chunk) if !self.view.admits(chunk.start.shard) => {}
             // The application cannot merge into a shard that it is releasing. The sender's next
             // poll detects the dropped chunk.
             Message::Give(chunk) if self.releasing.contains_key(&chunk.start.shard) => {}
-            Message::Give(chunk) => self.on_chunk(context, from, chunk),
+            Message::Give(chunk) => return self.on_chunk(context, from, chunk),
             Message::Got(end) => self.on_got(context, from, end),
             Message::Poll(sent) => {
                 let end = self.inbound.get(&from).unwrap_or(&Inbound::default()).end(sent);
                 let reply = if end.offset < sent.offset { Message::Lack } else { Message::Got };
-                context.send(reply(end), &[from]);
+                return Some(reply(end));
             }
             Message::Lack(end) => {
                 self.outbound.entry(from).or_default().rewind(end);
                 self.transmit(context, from);
             }
             Message::Check { pass, fingerprint } if fingerprint == self.view.fingerprint => {
-                context.send(Message::Checked(pass, self.answer(from)), &[from]);
+                return Some(Message::Checked(pass, self.answer(from)));
             }
             Message::Check { .. } => {}
             Message::Checked(pass, answer) => self.check.record(from, pass, answer),
+        }
+        None
+    }
+}
+
+impl<P: Peer> Protocol<P> for Handover<P> {
+    type Message = Envelope<P>;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, context: &mut Cx<'_, P>, sender: P, envelope: Envelope<P>) {
+        let (from, relay) = match envelope.leg {
+            Leg::Direct => (sender, None),
+            Leg::From(origin) => (origin, Some(sender)),
+            Leg::To(target) => return context.send(envelope.forwarded(sender), &[target]),
+        };
+        if !self.view.others.contains(&from) {
+            return;
+        }
+        if let Some(reply) = self.receive(context, from, envelope.message) {
+            send_through(context, relay, reply, from);
         }
         self.advance(context);
     }
@@ -423,6 +495,10 @@ impl<P: Peer> Protocol<P> for Handover<P> {
         match timer {
             Timer::Repeat => self.repeat(context),
             Timer::Retry => self.retry(context),
+            Timer::Stagger => {
+                self.pacing.on_timer(self.outbound.is_empty());
+                self.release(context, 1);
+            }
         }
         self.advance(context);
     }
@@ -433,6 +509,10 @@ impl<P: Peer> Protocol<P> for Handover<P> {
             Request::View(view) => self.on_view(context, view),
             Request::Released(shard, state) => self.on_released(context, shard, state),
             Request::Retry => self.retry(context),
+            Request::Reroute { to, relays } => {
+                self.routes.change(context, to, &relays);
+                self.reset_backoff(context);
+            }
         }
         self.advance(context);
     }

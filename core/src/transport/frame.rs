@@ -49,8 +49,8 @@ pub(crate) enum Frame {
     /// An encoded message of a hosted protocol.
     Hosted(ProtocolId, Bytes),
     /// A message about handing over shards of the named *placement* (an assignment of shards to
-    /// members). It goes only to members that take part in that placement.
-    Handover(Subject, handover::Message),
+    /// members). It goes only to members that take part in that placement, or that can relay it.
+    Handover(Subject, handover::Envelope<SocketPeer>),
 }
 
 /// The kind of an incomplete frame, as its first bytes show. With a memory limit, the kind decides

@@ -1,5 +1,7 @@
 //! Owners, and shards that move with their states.
 
+mod departure;
+
 use std::collections::BTreeSet;
 use std::future::pending;
 use std::sync::Arc;
@@ -165,6 +167,7 @@ async fn a_lone_node_starts_shards_only_if_it_expects_no_others() -> Result {
     let mut events = a.events();
     serve(&a, options())?;
     assert_eq!(logs(&a).call("k", "x").await, Err(CallError::NoHolder));
+    assert_eq!(logs(&a).problem(), Some(Problem::Waiting(Obstacle::TooFewMembers(2))));
     assert_eq!(problem(&mut events).await, Problem::Waiting(Obstacle::TooFewMembers(2)));
 
     let [founder] = cluster(&network).await?;
@@ -178,6 +181,16 @@ async fn a_lone_node_starts_shards_only_if_it_expects_no_others() -> Result {
     assert_eq!(logs(&b).call("k", "x").await?, "1");
     b.leave().await?;
     assert_eq!(b.unflushed().ok_or("no report")?.shards["logs"], Vec::from_iter(0..SHARDS));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_warning_of_a_misspelt_placement_lists_the_known_ones() -> Result {
+    let [a, _b] = servers(&MemoryNetwork::new(14), options()).await?;
+    let (mut events, expected) = (a.events(), Problem::NoParticipant(vec!["logs".into()]));
+    assert_eq!(a.placement("log").call("k", "").await, Err(CallError::NoHolder));
+    assert_eq!(problem(&mut events).await, expected);
+    assert_eq!((a.placement("log").problem(), logs(&a).problem()), (Some(expected), None));
     Ok(())
 }
 

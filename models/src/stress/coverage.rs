@@ -121,6 +121,8 @@ counters! {
     ShardsMoved: "shards started with a state",
     HandoversJudged: "of these, before any failure",
     ShardsMerged: "states of second holders merged",
+    DeparturesJudged: "departures with a reachable taker of shards",
+    LastHolders: "shards stopped by their last holder",
     ShardCalls: "calls run by shards",
     ShardReplies: "replies of shards",
     ShardCallsNotRun: "calls to shards that failed, and have not run",

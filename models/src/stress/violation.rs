@@ -85,6 +85,9 @@ pub enum Invariant {
     /// A node marks its answers as stale after 20 probe intervals without hearing from any member.
     /// Once the cluster has recovered, no answers are marked.
     Freshness,
+    /// A node that leaves without a firm deadline hands all its shards over if it can reach a
+    /// taker. Otherwise it stops them.
+    Departure,
 }
 
 /// An invariant that does not hold.
@@ -147,6 +150,7 @@ impl fmt::Display for Invariant {
             Self::Calls => "a call to a shard runs at most once, and yields its true result",
             Self::Shards => "after the faults, each shard is at its owner with all its states",
             Self::Freshness => "a node marks its answers while it is cut off, and not afterwards",
+            Self::Departure => "a departure with a reachable taker loses no shard",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -328,9 +328,10 @@ impl Endpoint {
         let work = Work {
             is_confirming: self.services.broadcast.is_confirming(),
             is_answering: machine.leaving.is_flushing()
-                && self.services.queries.is_answering(&self.view),
+                && (self.services.queries.is_answering(&self.view) || self.view.runs_shards),
             is_flushed,
-            is_draining: self.services.topics.is_draining(self.lifecycle_view()),
+            is_draining: self.services.topics.is_draining(self.lifecycle_view())
+                || self.services.placements.is_draining(self.lifecycle_view()),
         };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));

@@ -14,7 +14,9 @@ use bytes::Bytes;
 use super::Endpoint;
 use crate::CallId;
 use crate::cluster::Request;
-use crate::cluster::placement::{Job, JobId, Options, PlacementError, PlacementStatus, Table};
+use crate::cluster::placement::{
+    Job, JobId, Options, PlacementError, PlacementStatus, Problem, Table,
+};
 use crate::cluster::queries::CallError;
 
 impl Endpoint {
@@ -37,6 +39,13 @@ impl Endpoint {
     /// The status of each placement for which some live member has a tag, ordered by name.
     pub fn placements(&mut self) -> Vec<PlacementStatus> {
         self.services.placements.status(&self.view)
+    }
+
+    /// Why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell: it knows no
+    /// participant, or something keeps its own shards from starting, such as `min_members`.
+    #[must_use]
+    pub fn placement_problem(&self, name: &str) -> Option<Problem> {
+        self.services.placements.problem(&self.view, name)
     }
 
     /// Makes this node a participant of a placement. From now on, it gets [jobs](Self::poll_job).

@@ -131,7 +131,10 @@ pub(super) fn check_listed(lifecycle: LifecycleView<'_>) -> Result<(), ServiceEr
 
 /// Whether the node can expect answers from its members.
 pub(super) fn check_askable(lifecycle: LifecycleView<'_>) -> Result<(), ServiceError> {
-    check_usable(lifecycle)?;
+    // A leaving node serves its shards until they have moved, and their handlers may make calls.
+    if !(lifecycle.view.runs_shards && lifecycle.machine.leaving.is_flushing()) {
+        check_usable(lifecycle)?;
+    }
     check_joined(lifecycle)?;
     check_listed(lifecycle)
 }

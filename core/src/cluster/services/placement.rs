@@ -75,7 +75,7 @@ pub use self::table::{Candidate, MAX_OWNERS, Table};
 use self::table::{check_owners, check_shards, shard_of};
 use super::Service;
 use super::error::{ServiceError, check_askable, check_usable};
-use super::queries::{CallError, QueriesService};
+use super::queries::QueriesService;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
@@ -262,11 +262,9 @@ impl Placements {
 
     /// Whether a leaving node should stay past its timeout, because shards are moving or stopping.
     pub(crate) fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
-        let goes_on =
-            |it: &Server| it.departure.goes_on(lifecycle.view) && !it.may_leave(lifecycle);
         lifecycle.machine.leaving.is_flushing()
             && self.firm_deadline.is_none_or(|deadline| lifecycle.view.now < deadline)
-            && self.servers.values().any(goes_on)
+            && self.servers.values().any(|it| it.delays_departure(lifecycle))
     }
 
     /// Sets a firm deadline for the departure, unless there is an earlier one.
@@ -303,29 +301,25 @@ impl Placements {
                     (self.directory.get(cx.view, name), self.servers.get(name));
                 let is_held_here = |shard| server.is_some_and(|it| it.serves(shard));
                 self.calling.attempt(cx, queries, id, participants, is_held_here);
-            } else if let Some((id, handler)) = self.calling.unserved.pop_front() {
-                let error = self.explain_unserved(cx.view, wire::placement(&handler));
-                self.calling.finished.push_back((id, Err(error)));
+            } else if let Some(handler) = self.calling.unserved.pop_first() {
+                let name = wire::placement(&handler);
+                if let Some(problem) = self.problem(cx.view, name) {
+                    warn(cx, name, problem);
+                }
             } else {
                 return;
             }
         }
     }
 
-    /// The error of a call for which no holder was found.
-    fn explain_unserved(&self, view: &NodeView, name: &str) -> CallError {
+    /// Why calls find no holder, as far as this node can tell.
+    pub(crate) fn problem(&self, view: &NodeView, name: &str) -> Option<Problem> {
         if let Some(server) = self.servers.get(name) {
-            return match server.waiting_for(view) {
-                Some(Obstacle::TooFewMembers(least)) => CallError::TooFewParticipants(least),
-                _ => CallError::NoHolder,
-            };
+            return server.waiting_for(view).map(Problem::Waiting);
         }
         let known = names(view.ids().filter_map(|id| view.get(id)));
-        if known.contains(name) {
-            return CallError::NoHolder;
-        }
-        let known = known.into_iter().map(String::from).collect();
-        CallError::UnknownPlacement { name: name.into(), known }
+        let is_unknown = !known.contains(name);
+        is_unknown.then(|| Problem::NoParticipant(known.into_iter().map(String::from).collect()))
     }
 
     fn advance_servers(&mut self, cx: &mut Cx<'_>, queries: &mut QueriesService) {

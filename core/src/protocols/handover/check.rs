@@ -14,6 +14,9 @@
 //! 3. A transfer that started earlier appears in its sender's first answer.
 //!
 //! So a shard is lost if no answer names it and it has not arrived at the asker.
+//!
+//! A [relay](super::routes) changes none of these steps. Each participant still answers for itself,
+//! and a sender names a shard until the final receiver has acknowledged it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem;
@@ -32,12 +35,15 @@ pub(super) struct Check<P: Peer> {
     answers: BTreeMap<P, Answer>,
     /// The answers of the previous pass.
     previous: BTreeMap<P, Answer>,
+    /// Whether `end_pass` has already evaluated these answers. An evaluation visits every missing
+    /// shard, which is too slow to repeat for each shard that arrives.
+    is_evaluated: bool,
 }
 
 impl<P: Peer> Check<P> {
     pub(super) fn new(version: u64) -> Self {
         let pass = Pass { version, number: 0 };
-        Self { pass, answers: BTreeMap::new(), previous: BTreeMap::new() }
+        Self { pass, answers: BTreeMap::new(), previous: BTreeMap::new(), is_evaluated: false }
     }
 
     pub(super) fn pass(&self) -> Pass {
@@ -51,17 +57,19 @@ impl<P: Peer> Check<P> {
 
     /// Frees the answers.
     pub(super) fn forget(&mut self) {
-        (self.answers, self.previous) = Default::default();
+        (self.answers, self.previous, self.is_evaluated) = Default::default();
     }
 
     pub(super) fn record(&mut self, from: P, pass: Pass, answer: Answer) {
         if pass == self.pass {
             self.answers.insert(from, answer);
+            self.is_evaluated = false;
         }
     }
 
-    pub(super) fn answers(&self) -> usize {
-        self.answers.len()
+    /// Whether this number of participants have answered, and their answers await an evaluation.
+    pub(super) fn is_complete(&self, participants: usize) -> bool {
+        self.answers.len() == participants && !self.is_evaluated
     }
 
     /// Whether the peer has answered the current pass without naming a shard.
@@ -79,6 +87,7 @@ impl<P: Peer> Check<P> {
         let is_stable = self.answers.iter().all(|(peer, it)| before(peer) == Some(it.version));
         let both = self.previous.values().chain(self.answers.values());
         let lost = is_stable.then(|| missing - &both.flat_map(|it| &it.shards).copied().collect());
+        self.is_evaluated = self.answers == self.previous;
         if self.answers != self.previous {
             self.previous = mem::take(&mut self.answers);
             self.pass.number += 1;

@@ -35,6 +35,9 @@ pub struct Settings {
     pub transfers: u32,
     /// The maximum number of shards that the application is asked to release concurrently.
     pub releases: u32,
+    /// While states are large or of unknown size, fewer shards are released concurrently. If those
+    /// releases are slow, a further release begins after each delay of this length.
+    pub stagger: Ticks,
     /// The maximum size of a transferable state, in bytes. Must be equal at all participants.
     pub max_state: u32,
     /// The delay before a shard with an oversized state is offered again.
@@ -54,6 +57,7 @@ impl Default for Settings {
             window: 1 << 20,
             transfers: 64,
             releases: 16,
+            stagger: Ticks(200),
             max_state: MAX_STATE as u32,
             retry: Ticks(60_000),
             min_backoff: Ticks(100),
@@ -115,6 +119,13 @@ pub enum Request<P: Peer> {
     Released(Shard, Bytes),
     /// Retries the shards whose states were too large to transfer.
     Retry,
+    /// The route to a participant has failed. The node tries another route.
+    Reroute {
+        /// The participant.
+        to: P,
+        /// The other members that can relay messages to the participant.
+        relays: Vec<P>,
+    },
 }
 
 /// The notices to the application. A notice that carries a state holds the only copy of it.
@@ -170,4 +181,6 @@ pub enum Timer {
     Repeat,
     /// Retries the oversized shards, like [`Request::Retry`].
     Retry,
+    /// Begins one more release for each receiver; see [`Settings::stagger`].
+    Stagger,
 }

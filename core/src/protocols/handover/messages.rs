@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{MAX_SHARDS, Shard};
+use crate::Peer;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The maximum number of state bytes per message.
@@ -40,6 +41,29 @@ pub enum Message {
     },
     /// Answers a check.
     Checked(Pass, Answer),
+}
+
+/// A message with its routing information. A direct message is encoded without any addition, as
+/// release 0.1.3 expects.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Envelope<P: Peer> {
+    /// The part of the route that the message is on.
+    pub leg: Leg<P>,
+    /// The message.
+    pub message: Message,
+}
+
+/// A part of a route. A route is either direct, or has two legs with a *relay* between them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Leg<P: Peer> {
+    /// No relay is involved.
+    Direct,
+    /// The receiver is a relay, and forwards the message to this participant.
+    To(P),
+    /// The sender is a relay, and has received the message from this participant.
+    From(P),
 }
 
 /// A position in a state that is being transferred.
@@ -93,6 +117,20 @@ impl Chunk {
     }
 }
 
+impl<P: Peer> From<Message> for Envelope<P> {
+    fn from(message: Message) -> Self {
+        Self { leg: Leg::Direct, message }
+    }
+}
+
+impl<P: Peer> Envelope<P> {
+    /// The envelope in which a relay forwards a message that it has received from `sender`.
+    #[must_use]
+    pub fn forwarded(self, sender: P) -> Self {
+        Self { leg: Leg::From(sender), ..self }
+    }
+}
+
 impl Message {
     /// Takes the payload out of a `Give` message, so that it can be sent without copying. The
     /// payload is the last part of the encoding. Other messages return no bytes.
@@ -109,8 +147,30 @@ const POLL: u8 = 4;
 const LACK: u8 = 5;
 const CHECK: u8 = 6;
 const CHECKED: u8 = 7;
+const TO: u8 = 8;
+const FROM: u8 = 9;
 
-impl Wire for Message {
+impl<P: Peer> Wire for Envelope<P> {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self.leg {
+            Leg::Direct => {}
+            Leg::To(peer) => frame.value(&(TO, peer)),
+            Leg::From(peer) => frame.value(&(FROM, peer)),
+        }
+        self.message.encode(frame);
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (leg, tag) = match frame.byte()? {
+            TO => (Leg::To(frame.value()?), frame.byte()?),
+            FROM => (Leg::From(frame.value()?), frame.byte()?),
+            tag => (Leg::Direct, tag),
+        };
+        Ok(Self { leg, message: Message::decode(tag, frame)? })
+    }
+}
+
+impl Message {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
             Self::Offer(shards) => frame.value(&(OFFER, shards)),
@@ -127,9 +187,9 @@ impl Wire for Message {
         }
     }
 
-    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+    fn decode(tag: u8, frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let shards = |frame: &mut Reader<'_>| frame.list(MAX_SHARDS as usize, Reader::value);
-        Ok(match frame.byte()? {
+        Ok(match tag {
             OFFER => Self::Offer(shards(frame)?),
             WANT => Self::Want(shards(frame)?),
             GIVE => {

@@ -180,11 +180,13 @@ pub struct Flush {
 pub struct Work {
     /// Whether a message that requires confirmation is still waiting for its outcome.
     pub is_confirming: bool,
-    /// Whether a query waits for its handler. Even a node that is alone may have asked itself.
+    /// Whether the application has yet to answer a query or to stop a shard. Even a node that is
+    /// alone waits for that.
     pub is_answering: bool,
     /// Whether the services have nothing left to wait for.
     pub is_flushed: bool,
-    /// Whether a subscriber is still catching up. The flush timeout is suspended meanwhile.
+    /// Whether a subscriber is still catching up, or shards are moving. The flush timeout is
+    /// suspended meanwhile.
     pub is_draining: bool,
 }
 

@@ -13,7 +13,7 @@
 //!
 //! The *flush* waits for every live member. One acknowledgement would not be enough, because that
 //! member might leave before passing the messages on. The flush does not time out while a
-//! subscriber is still catching up.
+//! subscriber is still catching up, or shards are moving.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem;
@@ -77,6 +77,16 @@ impl<P: Peer> Leaving<P> {
     #[must_use]
     pub fn is_flushing(&self) -> bool {
         matches!(self.phase, Phase::Flushing(_))
+    }
+
+    /// Whether the flush is under way, and has lasted its minimum time.
+    pub(crate) fn may_end(&self) -> bool {
+        matches!(self.phase, Phase::Flushing(it) if it.is_due || it.has_asked || it.has_timed_out)
+    }
+
+    /// Whether the flush is under way, although its timeout has passed.
+    pub(crate) fn has_timed_out(&self) -> bool {
+        matches!(self.phase, Phase::Flushing(it) if it.has_timed_out)
     }
 
     /// Whether the node is waiting for its departure announcement to be sent.

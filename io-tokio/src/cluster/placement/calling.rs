@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rumormill_core::CallId;
 
-use super::Placement;
+use super::{Placement, Problem};
 use crate::cluster::queries::CallError;
 use crate::cluster::shared::{Shared, TIMEOUT};
 use crate::cluster::waiters::BoxFuture;
@@ -32,6 +32,13 @@ impl Placement {
     pub fn call(&self, key: impl AsRef<[u8]>, payload: impl Into<Bytes>) -> PendingShardCall {
         let (placement, key, payload) = (self.clone(), key.as_ref().into(), payload.into());
         PendingShardCall { placement, key, payload, timeout: TIMEOUT }
+    }
+
+    /// Why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell: it knows no
+    /// participant, or something keeps its own shards from starting, such as `min_members`.
+    #[must_use]
+    pub fn problem(&self) -> Option<Problem> {
+        self.cluster.shared.lock().endpoint.placement_problem(&self.name)
     }
 }
 

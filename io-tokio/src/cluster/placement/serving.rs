@@ -32,6 +32,25 @@ pub trait ShardState: Send + 'static {
     /// older or newer than this one, and may share history with it. After an error, the node calls
     /// `merge` again.
     fn merge(&mut self, state: Bytes) -> impl Future<Output = Result<(), HandlerError>> + Send;
+
+    /// Runs in place of [`stop`](Self::stop) if the node leaves and no member takes the shard. The
+    /// state is lost unless this method stores it. Return the state as `stop` does, since a taker
+    /// may still appear. The default calls `stop`.
+    fn stop_as_last_holder(&mut self) -> impl Future<Output = Result<Bytes, HandlerError>> + Send {
+        self.stop()
+    }
+
+    /// The pause before each run of [`on_tick`](Self::on_tick); at least a millisecond. The node
+    /// asks once, when the shard has started. The default is `None`, which means no ticks.
+    fn tick_interval(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Does periodic work while this node holds the shard, such as expiring sessions. Runs only if
+    /// the shard has a [`tick_interval`](Self::tick_interval).
+    fn on_tick(&mut self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
 }
 
 /// The state of a shard while this node holds it. A job only borrows the state, so the state
@@ -57,13 +76,27 @@ impl Placement {
         F: Future<Output = Result<S, HandlerError>> + Send + 'static,
     {
         let slots = Mutex::new(BTreeMap::<Shard, Slot<S>>::new());
-        let start = Arc::new(start);
-        let worker: Worker = Arc::new(move |Job { shard, task, .. }| {
-            let (slot, start) =
-                (Arc::clone(lock(&slots).entry(shard).or_default()), Arc::clone(&start));
+        let (start, node) = (Arc::new(start), Arc::downgrade(&self.cluster.shared));
+        let worker: Worker = Arc::new(move |job: Job| {
+            let is_start = matches!(job.task, Task::Start(_));
+            if is_start {
+                // A shard that returns gets a new slot, so that the ticks of its former state end.
+                lock(&slots).remove(&job.shard);
+            }
+            let slot = Arc::clone(lock(&slots).entry(job.shard).or_default());
+            let (start, node) = (Arc::clone(&start), node.clone());
             Box::pin(async move {
-                let slot = &mut *slot.lock().await;
-                perform(slot, task, |state| start(shard, state)).await.map_err(|it| it.to_string())
+                let state = &mut *slot.lock().await;
+                let result = perform(state, job, &*start).await.map_err(|it| it.to_string());
+                if is_start
+                    && let Some(interval) = state.as_ref().and_then(S::tick_interval)
+                    && let Some(shared) = node.upgrade()
+                {
+                    // Jobs may run on the application's runtime, which can end before the node.
+                    let _runtime = shared.runtime.handle.enter();
+                    shared.spawn(tick(Arc::clone(&shared), Arc::clone(&slot), interval));
+                }
+                result
             })
         });
         self.cluster.shared.update(|state, now| {
@@ -108,17 +141,37 @@ impl Placement {
 
 async fn perform<S: ShardState, F: Future<Output = Result<S, HandlerError>>>(
     slot: &mut Option<S>,
-    task: Task,
-    start: impl FnOnce(Option<Bytes>) -> F,
+    Job { shard, task, is_last_holder, .. }: Job,
+    start: impl FnOnce(Shard, Option<Bytes>) -> F,
 ) -> Result<Bytes, HandlerError> {
     match (task, slot.as_mut()) {
-        (Task::Start(state), _) => *slot = Some(start(state).await?),
+        (Task::Start(state), _) => *slot = Some(start(shard, state).await?),
         (Task::Merge(other), Some(state)) => state.merge(other).await?,
         (Task::Call(call), Some(state)) => return state.call(call).await,
+        (Task::Stop, Some(state)) if is_last_holder => {
+            return state.stop_as_last_holder().await.inspect(|_| *slot = None);
+        }
         (Task::Stop, Some(state)) => return state.stop().await.inspect(|_| *slot = None),
         (_, None) => return Err("the state has panicked while it was dropped".into()),
     }
     Ok(Bytes::new())
+}
+
+/// Runs the ticks of a shard until the shard or the node stops.
+async fn tick<S: ShardState>(shared: Arc<Shared>, slot: Slot<S>, interval: Duration) {
+    let ticking = async {
+        loop {
+            shared.runtime.sleep(interval.max(Duration::from_millis(1))).await;
+            let slot = Arc::clone(&slot).lock_owned().await;
+            let Ok(mut state) = sync::OwnedMutexGuard::try_map(slot, Option::as_mut) else { break };
+            shared.runtime.run_callback(async move { state.on_tick().await }).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = shared.closed() => {}
+        () = ticking => {}
+    }
 }
 
 /// Runs a job, and finishes it with its result.

@@ -1,6 +1,7 @@
 //! Adds shard placement to a scenario: calls to shards, weight changes, and members that join and
 //! leave.
 
+use std::mem;
 use std::time::Duration;
 
 use rumormill_core::cluster::Limits;
@@ -10,6 +11,9 @@ use crate::stress::scenario::{Action, Fault, Sharding};
 
 /// The period over which the steps are spread, in milliseconds.
 const SPAN: usize = 30_000;
+
+/// How long a link of a leaving node stays blocked. The node would not wait this long for the link.
+const BLOCKED: Duration = Duration::from_secs(45);
 
 /// Faults that are too mild to get a member declared failed, except in rare cases. The pause is
 /// only long enough for the paused member to be suspected.
@@ -29,12 +33,18 @@ impl Generator {
         self.scenario.is_chained = false;
         self.add_some_of(MILD, SPAN);
         let waves = [(); 2].map(|()| Duration::from_secs(10) + self.uniform_time(SPAN));
+        let mut blocks_a_link = self.one_in(2);
         for node in 0..self.scenario.nodes {
             let mut at = self.one_of(&waves) + self.time(1..=2000);
             if node >= self.scenario.seeds && self.one_in(3) {
                 self.scenario.late.push(node);
             } else if node != 1 && self.one_in(2) {
                 self.push(at, node, Action::Leave);
+                if mem::take(&mut blocks_a_link) {
+                    let from = at - Duration::from_secs(1) + self.time(1..=1500);
+                    self.push(from, node, Action::Network(Fault::Block { other: 1 }, BLOCKED));
+                    at += BLOCKED;
+                }
                 at += self.time(8000..=20_000);
             } else {
                 continue;

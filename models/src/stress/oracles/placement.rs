@@ -19,6 +19,7 @@ use rumormill_core::{CallId, SocketPeer};
 
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
+use crate::stress::scenario::{Action, Fault};
 use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, Process};
 use crate::stress::sim::workload::NOISE;
@@ -45,6 +46,10 @@ pub(crate) struct PlacementOracle {
     /// Whether the strict handover checks are off. After some events, such as the loss of a member,
     /// a shard may legitimately have two holders or start empty.
     is_excused: bool,
+    /// Whether any node has declared a member failed.
+    has_failure: bool,
+    /// The shards that a process has stopped as their last holder, and that have not started since.
+    abandoned: BTreeMap<Shard, Pid>,
 }
 
 #[derive(Default)]
@@ -78,6 +83,7 @@ impl PlacementOracle {
 
     /// Records that some node has declared a member failed.
     pub(crate) fn on_failure(&mut self, cluster: &Cluster<'_>, member: SocketPeer) {
+        self.has_failure = true;
         if cluster.scenario.sharding.is_some_and(|it| !it.waits) {
             self.on_given_up(cluster.pids[&member]);
         }
@@ -103,8 +109,12 @@ impl PlacementOracle {
         &mut self,
         cluster: &Cluster<'_>,
         pid: Pid,
-        shard: Shard,
+        &Job { shard, is_last_holder, .. }: &Job,
     ) -> Bytes {
+        if is_last_holder {
+            self.abandoned.insert(shard, pid);
+            cluster.coverage.count(Counter::LastHolders);
+        }
         let calls = self.shards.entry(shard).or_default().remove(&pid);
         let calls = Vec::from_iter(calls.into_iter().flatten().flat_map(encode));
         [padding(cluster, shard), &calls].concat().into()
@@ -148,6 +158,7 @@ impl PlacementOracle {
             Task::Stop => return Ok(()),
         };
         cluster.coverage.count(counter);
+        self.abandoned.remove(&shard);
         calls.iter().for_each(|it| self.calls[*it].ran = Some((shard, pid)));
         self.shards.entry(shard).or_default().entry(pid).or_default().extend(calls);
         Ok(())
@@ -252,6 +263,32 @@ impl PlacementOracle {
         Ok(())
     }
 
+    /// Checks a process that has just left. It must have stopped all its shards. If it could reach a
+    /// taker, it must also have handed them over.
+    pub(crate) fn check_departure(&self, cluster: &Cluster<'_>, pid: Pid) -> Verdict {
+        if self.ended.contains_key(&pid) {
+            return Ok(());
+        }
+        let Process { name, endpoint, .. } = &cluster.processes[pid];
+        for (shard, holders) in &self.shards {
+            ensure!(!holders.contains_key(&pid), Departure, "{name} has not stopped shard {shard}");
+        }
+        let lost =
+            endpoint.unflushed().and_then(|mut it| it.shards.remove(NAME)).unwrap_or_default();
+        for (shard, _) in self.abandoned.iter().filter(|it| *it.1 == pid) {
+            ensure!(lost.contains(shard), Holders, "{name} drops shard {shard} unreported");
+        }
+        if self.is_excused || self.has_failure {
+            return Ok(());
+        }
+        if let Some(taker) = reachable_taker(cluster, pid) {
+            let taker = &cluster.processes[taker].name;
+            ensure!(lost.is_empty(), Departure, "{name} drops {lost:?}, which {taker} could take");
+            cluster.coverage.count(Counter::DeparturesJudged);
+        }
+        Ok(())
+    }
+
     /// Checks that the latest call, which `pid` made after the faults, has succeeded.
     pub(crate) fn check_last_call(&self, cluster: &Cluster<'_>, pid: Pid) -> Verdict {
         let result = self.calls.last().and_then(|it| it.result.clone());
@@ -300,6 +337,27 @@ impl PlacementOracle {
         }
         Ok(())
     }
+}
+
+/// A running member that takes shards, and whose weight has reached the process. `None` if the
+/// faults so far may have left no route between two members. One blocked link leaves a route if a
+/// third member runs.
+fn reachable_taker(cluster: &Cluster<'_>, pid: Pid) -> Option<Pid> {
+    let mut blocked_links = 0;
+    for step in cluster.scenario.steps.iter().filter(|it| it.at <= cluster.now) {
+        match &step.action {
+            Action::Network(Fault::Block { .. }, _) => blocked_links += 1,
+            Action::Network(Fault::Loss { percent: ..=20 }, _) => {}
+            Action::Network(fault, _) if !fault.is_mild() => return None,
+            _ => {}
+        }
+    }
+    let has_weight = |at: Pid, taker: Pid| {
+        let member = cluster.processes[at].endpoint.member(cluster.processes[taker].id());
+        member.is_some_and(|it| it.tag(TAG).is_some_and(|tag| !tag.starts_with("0/")))
+    };
+    let has_route = blocked_links == 0 || blocked_links == 1 && cluster.members().count() > 1;
+    cluster.members().find(|&it| has_route && has_weight(it, it) && has_weight(pid, it))
 }
 
 /// Filler bytes that are prepended to a shard's state, to test large handovers. Empty for all

@@ -258,7 +258,11 @@ impl ClusterSim<'_> {
     pub(super) fn leave(&mut self, pid: Pid) {
         let process = &mut self.cluster.processes[pid];
         process.state = State::Leaving;
-        process.endpoint.leave(process.clock.read(self.cluster.now), FLUSH_TIMEOUT);
+        let now = process.clock.read(self.cluster.now);
+        match self.cluster.scenario.sharding {
+            Some(_) => process.endpoint.drain_and_leave(now, FLUSH_TIMEOUT),
+            None => process.endpoint.leave(now, FLUSH_TIMEOUT),
+        }
         if !process.is_client() {
             self.cluster.audiences.stop(self.cluster.now, pid);
             self.cluster.audiences.release(pid);

@@ -33,6 +33,7 @@ const SETTINGS: Settings = Settings {
     window: 2,
     transfers: 1,
     releases: 1,
+    stagger: Ticks(1),
     max_state: 3,
     retry: Ticks(1),
     min_backoff: Ticks(1),
@@ -50,6 +51,7 @@ const PAIR: Scenario = Scenario {
     lists: &[&[Active; 2], &[Active; 2]],
     first: &[(0, "a")],
     changes: &[],
+    cut: &[],
     last: &[(1, "a")],
     in_flight: 2,
     is_slow: false,
@@ -58,7 +60,7 @@ const PAIR: Scenario = Scenario {
 };
 
 pub(super) fn suites() -> Vec<Suite> {
-    [orderly(), racing(), oversized(), failing()].into_iter().flatten().collect()
+    [orderly(), racing(), relayed(), oversized(), failing()].into_iter().flatten().collect()
 }
 
 /// Suites in which no node crashes and none is declared failed.
@@ -136,6 +138,29 @@ fn racing() -> Vec<Suite> {
     both.collect()
 }
 
+/// Suites in which two nodes reach each other only through the third, and change their routes at
+/// arbitrary times.
+fn relayed() -> Vec<Suite> {
+    let world = Scenario { lists: THREE, cut: &[1, 2], in_flight: 1, ..PAIR };
+    vec![
+        Scenario { first: &[], last: &[(2, "")], claims: &[EXCLUSIVE, SETTLES], ..world }.suite(
+            "handover-cut-lost-3",
+            "the owner of a lost shard has no link to one participant",
+            &[("replies_directly", SETTLES), ("takes_the_relay_for_the_origin", SETTLES)],
+        ),
+        Scenario { first: &[(2, "a")], changes: &[Change::Drain(2)], ..world }.suite(
+            "handover-cut-draining-3",
+            "the holder of a shard drains, and has no link to the next owner",
+            &[("skips_an_unreachable_participant", EXCLUSIVE), ("relays_no_state", SETTLES)],
+        ),
+        Scenario { lists: ONE_JOINS, cut: &[0, 1], last: &[(2, "a")], ..world }.suite(
+            "handover-cut-joining-3",
+            "a shard moves through a relay, while its next owner checks directly, as 0.1.3 does",
+            &[("denies_a_relayed_transfer", INTACT)],
+        ),
+    ]
+}
+
 fn oversized() -> Vec<Suite> {
     let world = Scenario { first: &[(0, "abcd")], claims: &[EXCLUSIVE, SETTLES], ..PAIR };
     vec![
@@ -199,6 +224,8 @@ struct Scenario {
     /// second is shard 1, and so on.
     first: &'static [(u8, &'static str)],
     changes: &'static [Change],
+    /// The two nodes that have no link to each other, if any.
+    cut: &'static [u8],
     /// The expected final holder and state of each shard.
     last: &'static [(u8, &'static str)],
     in_flight: u8,
@@ -256,10 +283,12 @@ impl Scenario {
         let states = self.first.iter().filter(|it| it.0 == me.0).map(|it| it.1.into());
         let list = self.peers().zip(self.lists[usize::from(me.0)]);
         let rank = |it: ModelPeer| if self.is_symmetric { it.0.max(1) } else { it.0 };
+        let other_end = self.cut.iter().find(|it| **it != me.0 && self.cut.contains(&me.0));
         let host = Host {
             machine: Some(recast(&Machine::new(SETTINGS))),
             list: list.map(|(peer, stage)| (peer, *stage, rank(peer))).collect(),
             shards: self.last.len(),
+            unreachable: other_end.copied().map(ModelPeer),
             is_slow: self.is_slow,
             states: (0..).zip(states).collect(),
             has_restarted: false,

@@ -54,9 +54,8 @@ pub(crate) struct Calling {
     waiting: BTreeMap<Ticket, CallId>,
     windows: Windows,
     pub(crate) finished: VecDeque<(CallId, Result<Bytes, CallError>)>,
-    /// The calls that have found no holder, with their handlers. `Placements` adds the cause, and
-    /// moves them to `finished`.
-    pub(super) unserved: VecDeque<(CallId, Subject)>,
+    /// The handlers of the placements in which a call has just found no holder.
+    pub(super) unserved: BTreeSet<Subject>,
     last_id: u64,
 }
 
@@ -261,13 +260,11 @@ impl Calling {
     }
 
     fn finish(&mut self, id: CallId, result: Result<Bytes, CallError>) {
-        match result {
-            Err(CallError::NoHolder) => {
-                self.unserved.push_back((id, self.open[&id].handler.clone()))
-            }
-            _ => self.finished.push_back((id, result)),
+        if result == Err(CallError::NoHolder) {
+            self.unserved.insert(self.open[&id].handler.clone());
         }
         self.remove(id);
+        self.finished.push_back((id, result));
     }
 
     pub(super) fn close(&mut self) {

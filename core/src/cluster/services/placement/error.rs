@@ -90,6 +90,10 @@ pub enum Obstacle {
     /// and is waiting for confirmation that it does not serve the placement.
     #[error("{0} does not answer, or serves the placement with other options")]
     Unconfirmed(Member),
+    /// This participant may hold the missing shards, and does not answer. A participant answers only
+    /// if its member list agrees with this node's.
+    #[error("the participant {0} does not answer; check its links and its member list")]
+    Silent(Member),
 }
 
 /// The subject of a [warning](crate::cluster::Warning::Placement).
@@ -112,4 +116,10 @@ pub enum Problem {
     /// The node has left the cluster without handing over this number of shards.
     #[error("has left with shards that no member has taken ({0} in all); their states may be lost")]
     Abandoned(usize),
+    /// The drain of this node has waited for this participant for five probe intervals.
+    #[error("cannot drain, since {0} does not answer; check its links and its member list")]
+    DrainBlocked(Box<Member>),
+    /// No member on this node's list takes part in the placement. These are the known placements.
+    #[error("has no known participant; start one, or check the name against these: {0:?}")]
+    NoParticipant(Vec<String>),
 }

@@ -27,6 +27,10 @@ pub struct Job {
     pub shard: Shard,
     /// What to do.
     pub task: Task,
+    /// Whether the task is a [`Stop`](Task::Stop) on a leaving node, and no member takes the shard.
+    /// The state is then lost unless the application stores it. Return the state all the same,
+    /// since a taker may still appear.
+    pub is_last_holder: bool,
 }
 
 /// Identifies a [`Job`].
@@ -70,7 +74,7 @@ pub(super) struct Queued {
 pub(super) struct Mailbox {
     running: Option<Running>,
     is_started: bool,
-    /// Whether the handover wants the shard stopped, in order to move it.
+    /// Whether the shard has to stop, because it moves or because the node leaves.
     is_released: bool,
     /// After a failed job, only calls run until the next probe interval.
     is_paused: bool,
@@ -124,6 +128,10 @@ impl Mailbox {
         fits
     }
 
+    pub(super) fn is_released(&self) -> bool {
+        self.is_released
+    }
+
     pub(super) fn release(&mut self) {
         (self.is_released, self.is_paused) = (true, false);
     }
@@ -160,7 +168,13 @@ impl Mailbox {
     pub(super) fn finish(&mut self, result: Result<Bytes, String>) -> Outcome {
         match (self.running.take().expect("it has a job"), result) {
             (Running::Call(id), result) => Outcome::Answer(id, result),
-            (Running::Stop, Ok(state)) => Outcome::Released(state),
+            (Running::Stop, Ok(state)) if self.states.is_empty() => Outcome::Released(state),
+            // A second holder's state has arrived meanwhile. Start again in order to merge it.
+            (Running::Stop, Ok(state)) => {
+                self.states.push_front(state);
+                self.is_started = false;
+                Outcome::Done
+            }
             (running, Ok(_)) => {
                 self.states.pop_front_if(|_| matches!(running, Running::TakeState));
                 self.is_started = true;

@@ -416,6 +416,16 @@ impl Server {
         }
     }
 
+    /// Whether a leaving node should stay past its timeout for this placement.
+    pub(super) fn delays_departure(&self, lifecycle: LifecycleView<'_>) -> bool {
+        let is_empty = self.machine.held().is_empty() && self.machine.sending().next().is_none();
+        let has_time = match is_empty {
+            true => self.departure.lingers(lifecycle.view),
+            false => self.departure.goes_on(lifecycle.view),
+        };
+        has_time && !self.may_leave(lifecycle)
+    }
+
     /// The shards that no other member is known to have.
     pub(super) fn remaining(&self) -> Vec<Shard> {
         let sending = BTreeSet::from_iter(self.machine.sending().map(|(shard, ..)| shard));

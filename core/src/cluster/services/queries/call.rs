@@ -47,7 +47,7 @@ pub enum CallError {
     Leaving,
     /// No member has served the [shard](crate::cluster::placement) within the timeout.
     #[error(
-        "no member has served the shard in time, so the call has not run; check the name of the placement, that at least min_members members serve it, and whether they warn that a shard fails to start"
+        "no member has served the shard in time, so the call has not run; check the name of the placement, that at least min_members members serve it, and whether they warn that a shard fails to start; this node warns of the cause if it knows it"
     )]
     NoHolder,
     /// The handler has failed, or its reply could not be sent. The text comes from the network.

@@ -69,7 +69,7 @@ pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid:
 fn finish_job(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid: Pid, job: &Job) {
     let result = match &job.task {
         Task::Call(call) => call.payload.clone(),
-        Task::Stop => oracle.on_shard_stopped(cluster, pid, job.shard),
+        Task::Stop => oracle.on_shard_stopped(cluster, pid, job),
         Task::Start(_) | Task::Merge(_) => Bytes::new(),
     };
     let process = &mut cluster.processes[pid];
@@ -88,6 +88,7 @@ fn notice_departure(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid
         oracle.check_drain(cluster, pid)?;
     }
     if has_left {
+        oracle.check_departure(cluster, pid)?;
         end(cluster, oracle, pid, has_drained);
         oracle.on_given_up(pid);
     }

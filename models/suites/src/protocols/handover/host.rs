@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::unstable::handover::{self, Notice, Origin, Request, Shard, View};
+use rumormill_core::unstable::handover::{self, Envelope, Notice, Origin, Request, Shard, View};
 use rumormill_core::{Context, Never, Pending, Protocol, Route, Ticks, Wiring, as_set};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
@@ -40,7 +40,7 @@ pub(super) enum Input {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Message {
-    Handover(handover::Message),
+    Handover(Envelope<ModelPeer>),
     Gone,
 }
 
@@ -48,6 +48,8 @@ pub(super) enum Message {
 pub(super) enum Timer {
     Handover(handover::Timer),
     Release(Shard),
+    /// Reports that the route to this node has failed. The report may be wrong.
+    Reroute(ModelPeer),
     Gone,
 }
 
@@ -60,6 +62,8 @@ pub(super) struct Host<X> {
     #[serde(serialize_with = "as_set")]
     pub(super) list: Vec<(ModelPeer, Stage, u8)>,
     pub(super) shards: usize,
+    /// The node to which this node has no link.
+    pub(super) unreachable: Option<ModelPeer>,
     /// Whether the application releases a shard with a delay, instead of at once.
     pub(super) is_slow: bool,
     /// The application state of each shard that this node holds. Merging two states takes the union
@@ -167,11 +171,13 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
     fn on_start(&mut self, context: &mut Cx<'_, X>) {
         let owners = vec![context.me(); self.states.len()];
         self.request(context, Request::View(View { owners, may_create: true, ..View::default() }));
+        self.unreachable.inspect(|it| context.set_timer(Ticks(1), Timer::Reroute(*it)));
         self.follow_list(context);
     }
 
     fn on_message(&mut self, context: &mut Cx<'_, X>, from: ModelPeer, message: Message) {
         match message {
+            Message::Handover(_) if self.unreachable == Some(from) => {}
             Message::Handover(it) => {
                 self.step(context, |machine, context| {
                     machine.on_message(context, from, recast(&it))
@@ -189,6 +195,12 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
             Timer::Release(shard) => {
                 let state = self.states.remove(&shard).unwrap_or_default();
                 self.request(context, Request::Released(shard, state.into()));
+            }
+            Timer::Reroute(to) => {
+                let relays = context.neighborhood().peers().iter().copied().filter(|it| *it != to);
+                let reroute = Request::Reroute { to, relays: relays.collect() };
+                self.request(context, reroute);
+                context.set_timer(Ticks(1), timer);
             }
             Timer::Gone => {
                 context.send_to_all(Message::Gone);

@@ -1,0 +1,86 @@
+//! Limits how many shards the application *releases* (stops and serialises) at once.
+//!
+//! Nobody serves a released shard, so its state should not queue behind other states. But the size
+//! of a state is known only after its release. So a node begins with one release per receiver, and
+//! then allows as many as it expects to fit into the window.
+//!
+//! A slow release leaves the link idle. While shards wait for such a release, one more release
+//! begins in each [`Settings::stagger`].
+//!
+//! All receivers share this node's uplink, on which an established transfer can starve a new one.
+//! So states that fill a whole window go to one receiver at a time. A further receiver is admitted
+//! if no shard is released for five staggers, or if the uplink is idle at two staggers in a row.
+
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Cx, Settings, Timer};
+use crate::Peer;
+
+/// The number of staggers without a release after which a further receiver is admitted.
+const STAGGERS: u8 = 5;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Pacing {
+    /// The expected size of the next state, in bytes; at least 1.
+    expected: u32,
+    /// The maximum number of concurrent receivers of large states.
+    receivers: u32,
+    /// The staggers since the latest release or admission.
+    staggers: u8,
+    /// Whether no state was being sent at the latest stagger.
+    was_idle: bool,
+    /// Whether [`Timer::Stagger`] is armed.
+    is_armed: bool,
+}
+
+impl Pacing {
+    pub(super) fn new(settings: &Settings) -> Self {
+        Self {
+            expected: settings.window,
+            receivers: 1,
+            staggers: 0,
+            was_idle: false,
+            is_armed: false,
+        }
+    }
+
+    /// The number of concurrent releases per receiver.
+    pub(super) fn limit(&self, settings: &Settings) -> u32 {
+        (settings.window / self.expected).clamp(1, settings.releases)
+    }
+
+    /// Whether a further receiver may get a shard while this many receivers are busy.
+    pub(super) fn admits(&self, settings: &Settings, busy_receivers: usize) -> bool {
+        self.expected < settings.window || busy_receivers < self.receivers as usize
+    }
+
+    /// Records the size of a state. The estimate rises at once but falls gradually, since a few
+    /// small states do not show that the next states are small.
+    pub(super) fn observe(&mut self, bytes: u32) {
+        self.expected = bytes.max(self.expected - self.expected / 4);
+        self.staggers = 0;
+    }
+
+    pub(super) fn on_timer(&mut self, is_idle: bool) {
+        self.is_armed = false;
+        self.staggers = (self.staggers + 1) % STAGGERS;
+        let stays_idle = mem::replace(&mut self.was_idle, is_idle) && is_idle;
+        self.receivers += u32::from(self.staggers == 0 || stays_idle);
+    }
+
+    /// Keeps the timer armed while a limit holds back a release.
+    pub(super) fn set_throttled<P: Peer>(
+        &mut self,
+        context: &mut Cx<'_, P>,
+        settings: &Settings,
+        is_throttled: bool,
+    ) {
+        match (mem::replace(&mut self.is_armed, is_throttled), is_throttled) {
+            (false, true) => context.set_timer(settings.stagger, Timer::Stagger),
+            (true, false) => context.cancel_timer(Timer::Stagger),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Routes the handover around a broken link, through a third member: the *relay*.
+//!
+//! ```text
+//! when the driver reports that the route to q has failed: draw another route to q
+//! send each request to q on the current route: directly, or as (TO q, request) to the relay
+//! on (TO q, message) from p: send(FROM p, message) to q
+//! on (FROM p, message) from a relay: handle the message as p's, and reply through that relay
+//! ```
+//!
+//! A relay keeps no state, and never holds or acknowledges a shard. To the two ends, a relay is
+//! part of the network: it can only lose, delay or reorder their messages, which the handover
+//! tolerates anyway. So neither a wrong report nor the crash of a relay can give a shard a second
+//! holder. Other participants see no difference, and need not support relays.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Cx, Envelope, Leg, Message};
+use crate::Peer;
+
+/// The relay of each participant that this node does not reach directly.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Routes<P: Peer>(BTreeMap<P, P>);
+
+impl<P: Peer> Routes<P> {
+    pub(super) fn direct() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    pub(super) fn relay(&self, to: P) -> Option<P> {
+        self.0.get(&to).copied()
+    }
+
+    pub(super) fn retain(&mut self, participants: &[P]) {
+        self.0.retain(|to, _| participants.contains(to));
+    }
+
+    /// Draws another route. The direct link is a candidate, since it may have recovered.
+    pub(super) fn change(&mut self, context: &mut Cx<'_, P>, to: P, relays: &[P]) {
+        let failed = self.0.remove(&to).unwrap_or(to);
+        let hops = Vec::from_iter(relays.iter().copied().chain([to]).filter(|it| *it != failed));
+        if let Some(relay) = context.choose(&hops, 1).pop().filter(|it| *it != to) {
+            self.0.insert(to, relay);
+        }
+    }
+
+    pub(super) fn send(&self, context: &mut Cx<'_, P>, request: Message, to: P) {
+        send_through(context, self.relay(to), request, to);
+    }
+}
+
+/// Sends a message through a relay, or directly if there is none.
+pub(super) fn send_through<P: Peer>(
+    context: &mut Cx<'_, P>,
+    relay: Option<P>,
+    message: Message,
+    to: P,
+) {
+    match relay {
+        Some(relay) => context.send(Envelope { leg: Leg::To(to), message }, &[relay]),
+        None => context.send(message.into(), &[to]),
+    }
+}
