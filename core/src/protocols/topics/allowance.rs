@@ -36,6 +36,7 @@ impl<P: Peer> Topics<P> {
             |it: &Link| it.is_in_transit() || it.has_paused(topic) && !it.has_slow_reader;
         if !holding.iter().all(|(peer, _)| self.backlogs.has_room(*peer, self.settings.allowance))
             || new().any(is_transient)
+            || self.could_reorder(topic)
         {
             return false;
         }
@@ -59,6 +60,18 @@ impl<P: Peer> Topics<P> {
         let recent = || self.recent_besides(&subscribers);
         let also_prompt = || recent().filter(|it| keeps_up(it) && it.paused.is_empty()).count();
         is_small && are_enough(prompt + also_prompt(), answering + recent().count())
+    }
+
+    /// Whether a member has paused this topic, but also reads it through a pattern that is not paused.
+    /// Later messages on that pattern's other topics would overtake a message in the backlog.
+    fn could_reorder(&self, topic: &[u8]) -> bool {
+        let mut found = false;
+        self.remote.visit(topic, &mut |(peer, id)| {
+            let link = &self.links[peer];
+            let is_paused = link.paused.keys().any(|it| link.table.get(it) == link.table.get(id));
+            found |= !link.is_stalled && !is_paused && link.has_paused(topic);
+        });
+        found
     }
 
     /// The responsive recent subscribers without a backlog, except for these sorted members.

@@ -84,7 +84,7 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "backpressure belongs to a connection",
         file: PUBLISHING,
         right: "self.has_learned() && (",
-        wrong: "self.has_learned() && self.links.values().all(|it| it.paused.is_empty()) && (",
+        wrong: "self.has_learned() && self.links.values().all(|it| it.paused.is_empty() || !it.table.values().any(|it| it.matches_bytes(topic))) && (",
     },
     Bug {
         name: "renews_a_pause_for_ever",
