@@ -127,7 +127,8 @@ fn a_publisher_names_the_subscriber_that_holds_it_back() {
     let nodes = Nodes::of("slow-subscriber");
     // This handler never finishes in time, so only its timeout lets the next run begin.
     let slow = "[[handler]]\ntopic = 'jobs'\ntimeout = '1s'\ncommand = ['sleep', '9']";
-    let [mut a, b, c] = nodes.agents(["", slow, ""]);
+    // Within an allowance, the faster subscriber would set the pace, and might be named, too.
+    let [mut a, b, c] = nodes.agents(["lag_allowance = '0'", slow, ""]);
     let mut fast = c.start("subscribe jobs");
     fast.wait_for_stderr("subscribed");
     nodes.wait_for(&b.at, "the handler", |status| status["services"]["subscriptions"] == 1);
