@@ -46,8 +46,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "fetches_all_at_once",
         thought: "it is enough to limit the unread answers",
         file: ASKING,
-        right: "budget.saturating_sub(self.fetching)",
-        wrong: "budget",
+        right: "free @ 1.. = budget.saturating_sub(self.fetching)",
+        wrong: "(free @ 1.., share) = (budget, u64::MAX)",
     },
     Bug {
         name: "keeps_a_removed_handler",
