@@ -159,8 +159,9 @@ BUGS = {
     ),
     "a-pause-holds-all-topics": Bug(
         "protocols/topics/publishing.rs",
-        "self.has_learned() && (",
-        "self.has_learned() && self.links.values().all(|it| it.paused.is_empty()) && (",
+        "!is_paused && !is_full || self.may_run_ahead(topic)",
+        "self.links.values().all(|it| it.paused.is_empty())"
+        " && (!is_full || self.may_run_ahead(topic))",
     ),
     "a-handler-runs-twice": Bug(
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
