@@ -173,11 +173,18 @@ impl Running {
         self.child.kill().expect("a process of ours");
     }
 
-    /// Sends a signal, such as `TERM`.
+    /// Sends a signal, such as `TERM`. After `STOP`, waits until the process has stopped.
     pub(crate) fn signal(&self, name: &str) {
         let kill = format!("kill -{name} {}", self.child.id());
         let status = Command::new("sh").args(["-c", &kill]).status().expect("a shell");
         assert!(status.success(), "{kill}");
+        // On a busy host, the process's other threads run on until its main thread takes the signal.
+        let is_running = || self.status("State:").is_some_and(|it| it.starts_with(['R', 'S', 'D']));
+        let deadline = Instant::now() + LIMIT;
+        while name == "STOP" && is_running() {
+            assert!(Instant::now() < deadline, "the process does not stop");
+            thread::sleep(Duration::from_millis(1));
+        }
     }
 
     /// The peak resident memory of the process in KiB; `None` without `/proc`.
