@@ -28,7 +28,7 @@ use crate::driver::full_batch;
 use crate::util::budget::{self, MemoryBudget};
 
 /// The maximum number of paths. It is twice the maximum number of members, to leave room for
-/// clients.
+/// clients. Only paths to neighbours may exceed this limit.
 const CAPACITY: usize = 10_000;
 
 /// The maximum number of broadcast messages queued on one path: the flow-control windows of 32
@@ -55,8 +55,11 @@ const BACKLOG: usize = 128 << 10;
 /// has to wait. The longest frame still fits into the rest of the queue.
 const LAG: usize = BULK_QUEUE / 2;
 
-/// The node stops sending long replies when this many paths are backlogged.
+/// When this many paths are backlogged, the node sends no further long replies on these paths.
 const BACKLOGGED: usize = 64;
+/// When this many paths are backlogged, the node sends no long replies at all. The map's replies
+/// usually have up to 256 KiB, so one reply for each of these paths takes 64 MiB.
+const MAX_BACKLOGGED: usize = 256;
 
 /// The limit on buffered out-of-order data on all paths together, in bytes: about four full
 /// windows.
@@ -79,6 +82,8 @@ const IDLE: Duration = Duration::from_secs(30);
 pub(crate) struct Paths {
     /// The path to each peer. No behaviour depends on the iteration order.
     table: HashMap<SocketPeer, Box<Path>>,
+    /// The neighbours that may get a path although the table is full.
+    exempt: BTreeSet<SocketPeer>,
     /// The paths that may have something to send.
     ready: VecDeque<SocketPeer>,
     /// The paths that the periodic cleanup in `review` visits. Long-idle paths to neighbours are
@@ -192,8 +197,9 @@ impl Paths {
         self.sender(peer).is_none_or(|it| it.deadline().is_none() || it.is_stalled())
     }
 
-    pub(crate) fn has_capacity_for_reply(&self) -> bool {
-        self.backlogged().count() < BACKLOGGED
+    pub(crate) fn has_capacity_for_reply(&self, to: SocketPeer) -> bool {
+        let most = if self.backlogged.contains(&to) { BACKLOGGED } else { MAX_BACKLOGGED };
+        self.backlogged().count() < most
     }
 
     /// When the peer's latest acknowledgement arrived, which shows that both directions worked.
@@ -374,6 +380,14 @@ impl Paths {
         frame
     }
 
+    /// If clients have filled the table, lets the neighbours exceed its capacity until the next call.
+    pub(crate) fn exempt_from_capacity(&mut self, neighbors: &[SocketPeer]) {
+        self.exempt.clear();
+        if self.table.len() >= CAPACITY {
+            self.exempt.extend(neighbors);
+        }
+    }
+
     /// Schedules the paths to former neighbours for the next review.
     pub(crate) fn on_neighbors(&mut self, is_neighbor: impl Fn(&SocketPeer) -> bool) {
         for (peer, path) in &mut self.table {
@@ -494,7 +508,7 @@ impl Paths {
     ) -> Option<T> {
         let (is_full, guess) = (self.table.len() >= CAPACITY, || self.typical.as_guess());
         let path = match self.table.entry(peer) {
-            Entry::Vacant(_) if is_full => return None,
+            Entry::Vacant(_) if is_full && !self.exempt.contains(&peer) => return None,
             entry => entry.or_insert_with(|| {
                 Box::new(Path {
                     sender: Sender::new(self.first_number, guess(), self.max_datagram),

@@ -74,15 +74,16 @@ fn a_writer_waits_for_two_backlogged_paths_or_one_beyond_its_allowance() {
 }
 
 #[test]
-fn many_backlogged_paths_stop_repair_answers_until_one_drains() {
+fn backlogged_paths_leave_a_reserve_for_repair_answers_to_others() {
     let (mut one, bulk) = (transport(1), Bulk::new(&answer(128 << 10)));
-    for to in (2..2 + 64).map(peer) {
-        assert!(one.paths.has_capacity_for_reply());
-        one.send_bulk(Duration::ZERO, &[to], Class::Repair, bulk.clone());
+    let (slow, healthy) = (peer(2), peer(1000));
+    for backlogged in 1..=256 {
+        one.send_bulk(Duration::ZERO, &[peer(1 + backlogged)], Class::Repair, bulk.clone());
+        assert_eq!(one.paths.has_capacity_for_reply(slow), backlogged < 64);
+        assert_eq!(one.paths.has_capacity_for_reply(healthy), backlogged < 256);
     }
-    assert!(!one.paths.has_capacity_for_reply());
     assert_eq!(deliver(&mut one, &mut transport(2)).len(), 1);
-    assert!(one.paths.has_capacity_for_reply());
+    assert!(one.paths.has_capacity_for_reply(slow), "its backlog has drained");
 }
 
 #[test]
@@ -132,6 +133,16 @@ fn a_full_table_refuses_new_paths_until_idle_ones_expire() {
     one.review(later, |_| false);
     one.paths.open(later, newcomer);
     assert!(one.paths.is_open(newcomer));
+}
+
+#[test]
+fn a_neighbour_gets_a_path_although_clients_fill_the_table() {
+    let (mut one, member, client) = (transport(1), peer(2), peer(20_000));
+    (3..3 + 10_000).for_each(|it| one.paths.open(Duration::ZERO, peer(it)));
+    one.paths.exempt_from_capacity(&[member]);
+    one.send_bulk(Duration::ZERO, &[member, client], Class::Plain, Bulk::new(&answer(10)));
+    assert_eq!(one.paths.dropped, 1);
+    assert_eq!(deliver(&mut one, &mut transport(2)), [answer(10)]);
 }
 
 #[test]

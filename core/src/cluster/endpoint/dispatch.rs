@@ -287,6 +287,7 @@ impl Endpoint {
         if has_changed {
             self.transport.paths.on_neighbors(is_neighbor);
         }
+        self.transport.paths.exempt_from_capacity(self.view.neighborhood().peers());
         self.transport.review(self.view.now, is_neighbor);
         let live = self.view.neighborhood().peers().len() + 1;
         if live > self.view.config.budget().cap(budget::MEMBERS, live) {

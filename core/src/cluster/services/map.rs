@@ -282,7 +282,7 @@ impl MapService {
             }
             (Message::Query(_), _) => {
                 self.serves_until = cx.now + interval;
-                Some(message).filter(|_| cx.transport.paths.has_capacity_for_reply())
+                Some(message).filter(|_| cx.transport.paths.has_capacity_for_reply(from))
             }
             (Message::Answer(_), Some(storage)) => {
                 storage.defer(from, message, cx.now + 4 * interval)

@@ -10,6 +10,12 @@ use crate::util::budget::{self, MemoryBudget};
 /// The capacity for all peers together, in bytes.
 const CAPACITY: usize = 4 << 20;
 
+/// Peers that do not answer can fill the capacity. A short queue then uses a reserve, so that a
+/// healthy peer still gets its first frames. The reserve is the capacity divided by this number.
+const RESERVE_DIVISOR: usize = 4;
+/// The number of short queues that the reserve holds. By default, each has up to 8 KiB.
+const SHORT_QUEUES: usize = 128;
+
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     /// The waiting frames of each peer. Empty queues are removed.
@@ -21,32 +27,40 @@ pub(super) struct Backlog {
 #[derive(Debug, Default)]
 struct PeerQueue {
     frames: Vec<Vec<u8>>,
+    bytes: usize,
     has_timed_out: bool,
 }
 
 impl Backlog {
     /// Returns false if the backlog is full.
     pub(super) fn push(&mut self, to: SocketPeer, frame: &[u8]) -> bool {
-        let fits = self.bytes + frame.len() <= self.budget.cap(budget::QUEUE, CAPACITY);
+        let capacity = self.budget.cap(budget::QUEUE, CAPACITY);
+        let reserve = capacity / RESERVE_DIVISOR;
+        let queued = self.queues.get(&to).map_or(0, |queue| queue.bytes);
+        let is_short = queued + frame.len() <= reserve / SHORT_QUEUES;
+        let fits = self.bytes + frame.len() <= if is_short { capacity + reserve } else { capacity };
         if fits {
             self.bytes += frame.len();
-            self.queues.entry(to).or_default().frames.push(frame.into());
+            let queue = self.queues.entry(to).or_default();
+            queue.bytes += frame.len();
+            queue.frames.push(frame.into());
         }
         fits
     }
 
     /// Removes the oldest frames for a peer, of at most `budget` bytes together.
     pub(super) fn take(&mut self, to: SocketPeer, budget: usize) -> Vec<Vec<u8>> {
-        let Some(PeerQueue { frames, .. }) = self.queues.get_mut(&to) else { return Vec::new() };
+        let Some(queue) = self.queues.get_mut(&to) else { return Vec::new() };
         let (mut count, mut bytes) = (0, 0);
-        while let Some(frame) = frames.get(count)
+        while let Some(frame) = queue.frames.get(count)
             && bytes + frame.len() <= budget
         {
             (count, bytes) = (count + 1, bytes + frame.len());
         }
         self.bytes -= bytes;
-        let taken = frames.drain(..count).collect();
-        if frames.is_empty() {
+        queue.bytes -= bytes;
+        let taken = queue.frames.drain(..count).collect();
+        if queue.frames.is_empty() {
             self.queues.remove(&to);
         }
         taken

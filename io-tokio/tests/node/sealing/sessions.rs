@@ -119,6 +119,23 @@ fn frames_for_a_node_that_does_not_answer_are_dropped_and_counted() {
 }
 
 #[test]
+fn silent_nodes_leave_a_reserve_for_the_first_frames_to_another_node() {
+    for (silent, arrived) in [(1, 8), (128, 8), (129, 0)] {
+        let mut network = Network::new(2);
+        (0..5000).for_each(|_| network.send(0, 2, &[0; 1024]));
+        assert_eq!(network.nodes[0].waiting(), 4096, "a long queue gets none of the reserve");
+        for to in 3..2 + silent {
+            (0..20).for_each(|_| network.send(0, to, &[0; 1024]));
+        }
+        network.in_flight.clear();
+
+        (0..20).for_each(|_| network.send(0, 1, &[1; 1024]));
+        network.settle();
+        assert_eq!(network.arrived.len(), arrived, "with {silent} silent nodes");
+    }
+}
+
+#[test]
 fn a_datagram_in_the_steady_state_allocates_nothing() {
     let mut network = Network::new(2);
     network.send(0, 1, b"first");
