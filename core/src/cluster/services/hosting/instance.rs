@@ -102,7 +102,7 @@ impl<X: Protocol<SocketPeer>> Typed<X> {
             machine,
             host: Host::new(TICK, seed),
             codec,
-            verified: None,
+            verified: Verified::default(),
             observer,
             call_of: |_| None,
             held: ByteQueue::new(budget),

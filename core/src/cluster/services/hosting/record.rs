@@ -15,7 +15,19 @@ use crate::{Durable, Encoded, Peer};
 pub(super) type Update = Result<Option<Vec<u8>>, String>;
 
 /// The latest [`Durable::Stored`] value that was encoded and read back, if there is one.
-pub(super) type Verified = Option<Box<dyn Any + Send + Sync>>;
+#[derive(Default)]
+pub(super) struct Verified {
+    state: Option<Box<dyn Any + Send + Sync>>,
+    /// Whether `state` is known to equal the machine whose `stored()` returned it. Equal types do
+    /// not prove that, since `stored()` may return a modified copy.
+    is_whole_machine: bool,
+}
+
+impl Verified {
+    fn equals<T: Any + Eq>(&self, value: &T) -> bool {
+        self.state.as_ref().and_then(|it| it.downcast_ref()) == Some(value)
+    }
+}
 
 /// The functions that store and recover a protocol, for generic code without a [`Durable`] bound.
 #[derive(Debug)]
@@ -40,7 +52,7 @@ impl<X> Codec<X> {
     /// # Errors
     /// The reason why a node with the default settings could not store or recover this state.
     pub fn transfer(&self, from: &X, to: &mut X) -> Result<(), String> {
-        let record = (self.update)(from, &mut None)?.unwrap_or_default();
+        let record = (self.update)(from, &mut Verified::default())?.unwrap_or_default();
         check_size(record.len() as u64, Config::default().max_protocol_state)?;
         (self.recover)(to, &record).map_err(|why| format!("it {why}"))
     }
@@ -64,9 +76,14 @@ pub(super) fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
 }
 
 fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified) -> Update {
+    // Avoid `stored()` if possible: cloning a collection takes much longer than comparing it.
+    if verified.is_whole_machine && verified.equals(machine) {
+        return Ok(None);
+    }
     let state = machine.stored();
     // Comparing records instead of states would overlook a change of a field that serde skips.
-    if verified.as_ref().and_then(|it| it.downcast_ref()) == Some(&state) {
+    if verified.equals(&state) {
+        verified.is_whole_machine = verified.equals(machine);
         return Ok(None);
     }
     let record = postcard::to_allocvec(&(X::FORMAT, &state))
@@ -75,7 +92,7 @@ fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified) -> Updat
         // Without this round trip, a lossy encoding would show only after a restart.
         Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
     } else {
-        *verified = Some(Box::new(state));
+        *verified = Verified { state: Some(Box::new(state)), is_whole_machine: false };
         Ok(Some(record))
     }
 }
@@ -93,5 +110,79 @@ fn decode<P: Peer, X: Durable<P>>(record: &[u8]) -> Result<X::Stored, RecoveryEr
         X::migrate(encoded).ok_or(RecoveryError::NoMigration(format))
     } else {
         encoded.decode(format).ok_or(RecoveryError::Undecodable)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    extern crate std;
+
+    use core::cell::Cell;
+
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::{Context, Never, Protocol, SocketPeer};
+
+    std::thread_local!(static CLONES: Cell<u32> = const { Cell::new(0) });
+
+    /// Stores a number that is `lead` ahead of the next ticket.
+    #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+    struct Tickets {
+        next: u8,
+        lead: u8,
+        #[serde(skip)]
+        skipped: bool,
+    }
+
+    impl Protocol<SocketPeer> for Tickets {
+        type Message = Never;
+        type Timer = Never;
+        type Request = Never;
+        type Notice = Never;
+        const IS_DURABLE: bool = true;
+
+        fn on_message(&mut self, _: &mut Context<'_, SocketPeer, Self>, _: SocketPeer, _: Never) {}
+    }
+
+    impl Durable<SocketPeer> for Tickets {
+        type Stored = Self;
+
+        fn stored(&self) -> Self {
+            CLONES.set(CLONES.get() + 1);
+            Self { next: self.next + self.lead, ..self.clone() }
+        }
+
+        fn recover(&mut self, stored: Self) {
+            *self = stored;
+        }
+    }
+
+    /// A machine that was stored, and then found unchanged.
+    fn unchanged(lead: u8) -> (Tickets, Verified) {
+        let machine = Tickets { lead, ..Tickets::default() };
+        let mut verified = Verified::default();
+        assert!(matches!(update(&machine, &mut verified), Ok(Some(_))));
+        assert_eq!(update(&machine, &mut verified), Ok(None));
+        (machine, verified)
+    }
+
+    #[test]
+    fn a_machine_that_is_stored_whole_is_compared_without_a_clone() {
+        let (mut machine, mut verified) = unchanged(0);
+        CLONES.set(0);
+        assert_eq!(update(&machine, &mut verified), Ok(None));
+        assert_eq!(CLONES.get(), 0);
+        machine.skipped = true;
+        assert!(update(&machine, &mut verified).is_err());
+    }
+
+    #[test]
+    fn a_change_is_stored_even_if_the_machine_then_equals_its_last_stored_state() {
+        for lead in [0, 1] {
+            let (mut machine, mut verified) = unchanged(lead);
+            machine.next += 1;
+            assert!(matches!(update(&machine, &mut verified), Ok(Some(_))), "lead {lead}");
+        }
     }
 }
