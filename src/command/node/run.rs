@@ -92,7 +92,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
             warn_of_missing_key(settings.bind);
         }
         if let Some(warning) = settings.tls.as_ref().and_then(|tls| tls.status().crl_warning) {
-            log_warn(format_args!("warning: {warning}"));
+            log_warn(warning);
         }
         settings::report_ignored_variables();
         log_info("the settings are valid");

@@ -46,8 +46,11 @@ pub enum CallError {
     #[error("the member is leaving and has refused the call; call another")]
     Leaving,
     /// No member has served the [shard](crate::cluster::placement) within the timeout.
+    ///
+    /// If this node knows the cause, `Placement::problem` returns that cause. On an `Endpoint`, call
+    /// [`placement_problem`](crate::cluster::Endpoint::placement_problem).
     #[error(
-        "no member has served the shard in time, so the call has not run; check the name of the placement, that at least min_members members serve it, and whether they warn that a shard fails to start; this node warns of the cause if it knows it"
+        "no member has served the shard in time, so the call has not run; check the name of the placement, that at least min_members members serve it, and whether they warn that a shard fails to start; `Placement::problem` and a warning name the cause if this node knows it"
     )]
     NoHolder,
     /// The handler has failed, or its reply could not be sent. The text comes from the network.
