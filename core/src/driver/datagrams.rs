@@ -310,7 +310,7 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        self.accept_through(now, self.gate, source, frame)
+        self.accept_up_to(self.gate.max_datagram, now, source, frame)
     }
 
     /// As `accept`, for a frame with a packet of a path.
@@ -320,17 +320,17 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        self.accept_through(now, Gate { max_datagram: self.max_packet, ..self.gate }, source, frame)
+        self.accept_up_to(self.max_packet, now, source, frame)
     }
 
-    fn accept_through<M: Wire>(
+    fn accept_up_to<M: Wire>(
         &mut self,
+        max_datagram: usize,
         now: Duration,
-        gate: Gate,
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        let (from, message) = self.admit(now, gate, source, frame)?;
+        let (from, message) = self.admit(now, Gate { max_datagram, ..self.gate }, source, frame)?;
         if self.sessions.credit(from, frame) {
             self.outbound.send_waiting(&mut self.sessions, from);
         }
