@@ -72,7 +72,7 @@ fn request(local: SocketAddr, peer: SocketAddr) -> Vec<u8> {
 
 /// Finds `tcp_info` among the attributes of a response. Each attribute begins with its length and
 /// its type, and is padded to a multiple of four bytes.
-fn parse(response: &[u8]) -> Option<TcpInfo> {
+pub(super) fn parse(response: &[u8]) -> Option<TcpInfo> {
     if u16::from_ne_bytes(field(response, 4)?) != SOCK_DIAG_BY_FAMILY {
         return None;
     }
