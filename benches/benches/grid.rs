@@ -20,13 +20,15 @@ const LOADS: [(usize, Option<u32>, usize); 9] = [
     (100_000, None, 50),
 ];
 
-const SHAPES: [(Option<usize>, Patterns); 6] = [
+const SHAPES: [(Option<usize>, Patterns); 8] = [
     (Some(1), Patterns::Same),
     (Some(100), Patterns::Same),
     (None, Patterns::Same),
     (Some(100), Patterns::Names),
     (Some(100), Patterns::Halves),
     (Some(100), Patterns::Overlapping),
+    (Some(100), Patterns::Direct),
+    (Some(100), Patterns::Monitored),
 ];
 
 fn main() {

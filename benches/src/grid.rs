@@ -1,5 +1,6 @@
 //! Measures streams of topic messages of various shapes, in three zones with uplinks of 100 Mbit/s.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -24,6 +25,11 @@ pub enum Patterns {
     Halves,
     /// As `Halves`, but node 1 subscribes to all topics.
     Overlapping,
+    /// All nodes subscribe to the even topics. Each odd topic has one subscriber, which uses a
+    /// separate subscription.
+    Direct,
+    /// As `Direct`, but node 1 has a single subscription to all topics.
+    Monitored,
 }
 
 /// The parameters of one measured stream: a cell of the benchmark's grid.
@@ -70,11 +76,11 @@ impl Stream {
     /// Runs the stream on a new cluster.
     ///
     /// # Panics
-    /// If a subscriber misses a message, gets one on the wrong topic, or does not have all after ten minutes.
+    /// If a subscriber misses a message, gets one on the wrong topic or out of order, or does not have all after ten minutes.
     pub fn run(&self, config: impl Fn(usize) -> Config) -> Figures {
         let mut testbed = self.cluster(config);
         let (start, mut due) = (testbed.now(), vec![Vec::new(); self.publishers]);
-        let (mut owed, mut delays) = (0, Vec::new());
+        let (mut owed, mut delays, mut latest) = (0, Vec::new(), BTreeMap::new());
         while due.iter().any(|it| it.len() < self.count) || delays.len() < owed {
             assert!(testbed.now() < start + Duration::from_secs(600), "messages are stuck");
             for _ in 0..STEPS {
@@ -87,6 +93,8 @@ impl Stream {
                 testbed.call(node, |it, now| {
                     while let Some(id) = it.poll_readable() {
                         while let Some((publisher, number)) = self.read(it, now, id) {
+                            let previous = latest.insert((node, id, publisher), number);
+                            assert!(previous < Some(number), "{number} follows {previous:?}");
                             delays.push(now - due[publisher][number]);
                         }
                     }
@@ -118,9 +126,16 @@ impl Stream {
 
     fn patterns_of(&self, node: usize) -> Vec<String> {
         match (self.patterns, node) {
-            (Patterns::Same, _) | (Patterns::Overlapping, 1) => vec!["orders.>".into()],
+            (Patterns::Same, _) | (Patterns::Overlapping | Patterns::Monitored, 1) => {
+                vec!["orders.>".into()]
+            }
             (Patterns::Names, _) => {
                 (0..self.topics.unwrap_or(self.count)).map(|it| self.topic(it)).collect()
+            }
+            (Patterns::Direct | Patterns::Monitored, _) => {
+                let own =
+                    (2 * node - 1..self.topics.unwrap_or(self.count)).step_by(2 * (self.nodes - 1));
+                own.map(|it| self.topic(it)).chain(["orders.0.*".into()]).collect()
             }
             _ => vec![format!("orders.{}.*", node % 2)],
         }

@@ -163,6 +163,9 @@ BUGS = {
         "self.links.values().all(|it| it.paused.is_empty())"
         " && (!is_full || self.may_run_ahead(topic))",
     ),
+    "a-message-overtakes-a-batch": Bug(
+        "cluster/services/topics/batching.rs", "self.holders.get(it).copied()", "None"
+    ),
     "a-handler-runs-twice": Bug(
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
     ),

@@ -35,6 +35,14 @@ fn a_stream_on_many_topics_has_a_light_load() {
     }
 }
 
+#[test]
+fn overlapping_audiences_keep_their_batches() {
+    let fast = Stream { length: 200, rate: Some(5000), topics: Some(100), ..Stream::STEADY };
+    for patterns in [Patterns::Overlapping, Patterns::Direct, Patterns::Monitored] {
+        has_a_light_load(Stream { patterns, ..fast });
+    }
+}
+
 /// Node 0 publishes, and the others subscribe to `a.*`.
 struct Feed(Testbed, SubscriptionId);
 
@@ -130,7 +138,55 @@ fn a_new_subscription_gets_the_later_messages_in_the_order_of_publication() {
     let mut feed = Feed::paced();
     let all = feed.subscribe(1, ">");
     assert_eq!(["a.5", "b", "a.6", "b"].map(|it| feed.publish(it)), [10, 1, 10, 1].map(Ok));
+    feed.0.run_for(INTERVAL);
     assert_eq!(feed.arrivals(all), ["a.5", "b", "a.6", "b"]);
+}
+
+#[test]
+fn messages_for_separate_subscriptions_overtake_a_waiting_batch() {
+    let (mut feed, all) = (Feed::paced(), Requirement::default());
+    let direct = feed.subscribe(1, "b");
+    assert_eq!(feed.publish("b"), Ok(1));
+    assert!(feed.0.call(0, |it, now| it.publish_confirmed(now, "b", "", &all)).is_ok());
+    assert_eq!(feed.0.call(0, |it, now| it.publish(now, "b", vec![0; 17_000])), Ok(1));
+    assert!(feed.arrivals(feed.1).is_empty());
+    assert_eq!(feed.arrivals(direct), ["b"; 3]);
+    feed.0.call(0, |it, now| it.leave(now, INTERVAL));
+    assert_eq!(feed.arrivals(feed.1), ["a.4", "a.5"]);
+}
+
+#[test]
+fn more_audiences_than_open_batches_do_not_end_a_waiting_batch() {
+    let mut feed = Feed::new(10, INTERVAL);
+    for (topic, bit) in (1..100).flat_map(|topic| (0..7).map(move |bit| (topic, bit))) {
+        if topic >> bit & 1 == 1 {
+            assert!(
+                feed.0.call(2 + bit, |it, now| it.subscribe(now, &format!("b.{topic}"))).is_ok()
+            );
+        }
+    }
+    feed.0.run_for(Duration::from_secs(5));
+    assert_eq!(feed.stream(), 4);
+    feed.0.call(0, |it, now| {
+        for topic in 1..100_u32 {
+            assert_eq!(it.publish(now, &format!("b.{topic}"), ""), Ok(topic.count_ones()));
+        }
+    });
+    assert!(feed.arrivals(feed.1).is_empty());
+}
+
+#[test]
+fn overlapping_batches_together_stay_within_a_send_window() {
+    for pattern in ["b", ">"] {
+        let mut feed = Feed::new(10, INTERVAL);
+        feed.subscribe(1, pattern);
+        let mut topics = ["a.0", "b"].into_iter().cycle().take(10_000);
+        let accepted =
+            feed.0.call(0, |it, now| topics.position(|to| it.publish(now, to, "").is_err()));
+        // An empty message on these topics counts 130 bytes on average.
+        assert_eq!(accepted, Some((512_usize << 10).div_ceil(130)), "{pattern}");
+        assert!(feed.0.endpoint(0).metrics().lagging_subscribers.is_empty());
+    }
 }
 
 #[test]

@@ -37,6 +37,9 @@
 //!   message directly, without resends.
 //! - **A batch can hold several topics.** It is split if the topics have different subscribers, if
 //!   only some of them are paused, or if a member supports only one topic per batch.
+//! - **Order is kept for each subscription**, across its topics, but not between subscriptions. As
+//!   an exception, later messages can overtake a queued one whose topic another subscription of the
+//!   same member has paused.
 //! - **Backpressure.** A publisher waits while its log for a subscriber is full. It also waits
 //!   while a matching subscription has asked for a pause, which does not affect other topics. It
 //!   does not wait for a stalled member, or for a subscription that is no longer read.
@@ -66,6 +69,7 @@ mod audience;
 mod backlog;
 mod batch;
 mod deliveries;
+mod dividing;
 mod early;
 mod hops;
 mod inbox;
@@ -140,9 +144,9 @@ pub struct Topics<P: Peer> {
     /// The members' subscriptions, indexed by pattern.
     remote: Index<(P, SubscriptionId)>,
     role: Role,
-    /// The number of messages published so far. A new link starts its sequence numbers at this
-    /// value. If a forgotten member returns, the jump in the numbers tells it that it may have
-    /// missed messages.
+    /// The number of messages published so far. A message counts once for each part of a divided
+    /// batch that holds it. A new link starts its sequence numbers at this value. If a forgotten
+    /// member returns, the jump in the numbers tells it that it may have missed messages.
     published: u64,
     /// The total size of the messages published so far.
     volume: u64,

@@ -7,6 +7,7 @@ mod history;
 #[cfg(feature = "encryption")]
 mod memory;
 mod mtu;
+mod order;
 mod output;
 mod pauses;
 mod pools;

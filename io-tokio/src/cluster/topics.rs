@@ -1,7 +1,8 @@
 //! Publish/subscribe: a message goes only to the members that subscribe to its topic.
 //!
 //! Topics and [patterns](rumormill_core::subject) are those of NATS. The messages of one publisher on one topic arrive once and
-//! in order, or the gap is reported with its topic.
+//! in order, or the gap is reported with its topic. A subscription also keeps that order across its topics, unless a slow
+//! subscription of the same node pauses only some of these topics. No order is kept between separate subscriptions.
 //!
 //! ```
 //! # use rumormill_tokio as rumormill;

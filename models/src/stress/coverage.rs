@@ -95,6 +95,7 @@ counters! {
     PublicationsDropped: "messages of topics dropped by an unread subscription",
     PublicationBlocked: "publications held back",
     MixedBatches: "datagrams with a batch of several topics",
+    OrderedAcrossTopics: "checks of a subscription's order across two topics",
     PublicationMet: "publications confirmed",
     NoSubscribers: "confirmed publications refused: no subscriber",
     IsolationJudged: "rounds of a load judged beside a degraded member",

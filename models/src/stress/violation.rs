@@ -43,8 +43,8 @@ pub enum Invariant {
     /// Equal replicas exchange only digests, and the cost of one difference is logarithmic in the
     /// number of keys.
     Cost,
-    /// An established subscription gets each message of a topic once and in order, or a report that
-    /// it was missed. Only subscribers are sent the message.
+    /// An established subscription gets each message once and in its publisher's order, or a report
+    /// that it was missed. Only subscribers are sent the message.
     Topics,
     /// A query runs each member's handler at most once. It yields one reply per member, which
     /// matches what that member did.

@@ -36,7 +36,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use self::batching::{Batches, OpenBatch};
+use self::batching::{Batches, Candidate, OpenBatch};
 use self::draining::Draining;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
@@ -237,8 +237,10 @@ impl TopicsService {
             return Ok(members);
         }
         let topic = self.admit(cx, topic, &payload)?;
-        self.end_conflicting_batches(cx, &topic, overflow)?;
-        if payload.len() > BatchBuilder::MAX_PAYLOAD {
+        let size = topics::size(topic.as_bytes(), &payload);
+        let may_wait = payload.len() <= BatchBuilder::MAX_PAYLOAD;
+        self.end_conflicting_batches(cx, Candidate { topic: &topic, size, overflow, may_wait })?;
+        if !may_wait {
             return Ok(self.send(cx, topic, payload, None, overflow));
         }
         cx.metrics.published += 1;
@@ -290,8 +292,8 @@ impl TopicsService {
         self.batches.forget_audience();
     }
 
-    /// Sends the batches that must precede a message on `topic`, and then checks that flow control
-    /// allows the message.
+    /// Sends the batches that must precede a message, and then checks that flow control allows the
+    /// message.
     ///
     /// A batch may be delayed on purpose, to collect more messages (*pacing*). Sending it early is
     /// pointless if the new message is blocked anyway. So if any batch is delayed, flow control is
@@ -299,13 +301,14 @@ impl TopicsService {
     fn end_conflicting_batches(
         &mut self,
         cx: &mut Cx<'_>,
-        topic: &Subject,
-        overflow: Overflow,
+        message: Candidate<'_>,
     ) -> Result<(), ServiceError> {
+        let Candidate { topic, overflow, .. } = message;
         if self.batches.are_waiting(cx.now) {
             self.check_capacity(topic, overflow)?;
         }
-        while let Some(batch) = self.batches.take_conflicting(cx.now, &self.protocol.machine, topic)
+        while let Some(batch) =
+            self.batches.take_conflicting(cx.now, &self.protocol.machine, message)
         {
             self.submit(cx, batch);
         }
@@ -343,7 +346,9 @@ impl TopicsService {
         }
         let (topic, ticket) = (self.admit(cx, topic, &payload)?, self.published);
         let pending = self.await_subscribers(cx.lifecycle, &topic, requirement)?;
-        self.end_conflicting_batches(cx, &topic, overflow)?;
+        let size = topics::size(topic.as_bytes(), &payload);
+        let message = Candidate { topic: &topic, size, overflow, may_wait: false };
+        self.end_conflicting_batches(cx, message)?;
         self.confirming.start(ticket, pending);
         self.send(cx, topic, payload, Some(ticket), overflow);
         Ok(PublicationId(ticket))
@@ -413,6 +418,7 @@ impl TopicsService {
         ticket: Option<u64>,
         overflow: Overflow,
     ) -> u32 {
+        self.batches.use_windows(topics::size(topic.as_bytes(), &payload));
         let request = match overflow {
             Overflow::Wait => Request::Publish { topic, payload, ticket },
             Overflow::Drop => Request::PublishOrDrop(Batch::of(topic, payload), ticket),

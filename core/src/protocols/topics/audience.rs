@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 use core::mem;
 
 use crate::Peer;
-use crate::protocols::topics::batch::Parts;
 use crate::protocols::topics::index::{Class, Family};
 use crate::protocols::topics::{Batch, Message, SubscriptionId, Topics};
 use crate::subject::Pattern;
@@ -23,6 +22,11 @@ pub(crate) struct Audience<P> {
 impl<P> Audience<P> {
     pub(crate) fn new() -> Self {
         Self { class: Class::new(), members: Vec::new(), previous: Vec::new() }
+    }
+
+    /// The patterns that match the latest topic, each represented by its first subscription.
+    pub(crate) fn patterns(&self) -> &[(P, SubscriptionId)] {
+        &self.class.patterns
     }
 
     /// Sets `family` to topics that are known to match the same subscriptions as the latest topic.
@@ -50,10 +54,14 @@ impl<P: Peer> Topics<P> {
         members.dedup();
     }
 
-    /// Divides a batch wherever the subscribers change.
-    pub(super) fn split_by_audience(&self, batch: Batch) -> Parts {
+    /// Whether all topics of a batch have the same subscribers.
+    pub(super) fn has_one_audience(&self, batch: &Batch) -> bool {
         let mut it = Audience::new();
-        batch.split(|topic| self.follow(&mut it, topic) && it.members != it.previous)
+        let mut runs = batch.records().runs().filter(|run| run.count < batch.count);
+        runs.next().is_none_or(|first| {
+            self.follow(&mut it, first.topic);
+            runs.all(|run| !self.follow(&mut it, run.topic) || it.members == it.previous)
+        })
     }
 
     /// The pattern of the subscription that a message adds, removes or pauses; `None` for other

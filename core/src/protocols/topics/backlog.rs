@@ -24,7 +24,7 @@ use crate::subject::Subject;
 /// can thus use only a quarter of the total.
 const ALLOWANCES: u64 = 4;
 
-/// A batch that the node has accepted. All of its messages have the same subscribers.
+/// A batch that the node has accepted. All of its messages have the same recipients.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Accepted {
     /// The number of messages that this node published before this batch.

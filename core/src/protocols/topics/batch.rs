@@ -40,6 +40,17 @@ impl Batch {
         Self { topic, count: 1, bytes: payload }
     }
 
+    /// Copies topics and payloads into a new batch, or returns `None` if there are none.
+    pub(super) fn copy_of<'a>(
+        mut messages: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    ) -> Option<Self> {
+        let (topic, first) = messages.next()?;
+        let topic = Subject::from_bytes(Bytes::copy_from_slice(topic))?;
+        let mut builder = BatchBuilder::new(topic, Bytes::copy_from_slice(first));
+        messages.for_each(|(topic, payload)| builder.push(topic, payload));
+        Some(builder.finish())
+    }
+
     pub(super) fn records(&self) -> Records<'_> {
         Records::new(&self.topic, self.count, &self.bytes)
     }
@@ -57,7 +68,7 @@ impl Batch {
     /// Splits the batch into single messages.
     pub(super) fn singles(&self) -> impl Iterator<Item = Self> {
         let (mut rest, whole) = (self.records(), (self.count == 1).then(|| self.clone()));
-        let parts = iter::from_fn(move || rest.split_to((self.count > 1).into()).to_batch());
+        let parts = iter::from_fn(move || Self::copy_of(rest.split_to((self.count > 1).into())));
         parts.chain(whole)
     }
 
@@ -69,16 +80,17 @@ impl Batch {
         let (mut parts, mut rest, mut count) = (Vec::new(), self.records(), 0);
         for run in self.records().runs().filter(|run| run.count < self.count) {
             if differs(run.topic) {
-                parts.extend(rest.split_to(mem::take(&mut count)).to_batch());
+                parts.extend(Self::copy_of(rest.split_to(mem::take(&mut count))));
             }
             count += run.count;
         }
-        let last = if parts.is_empty() { Some(self) } else { rest.to_batch() };
+        let last = if parts.is_empty() { Some(self) } else { Self::copy_of(rest) };
         parts.into_iter().chain(last)
     }
 }
 
-pub(super) type Parts = iter::Chain<alloc::vec::IntoIter<Batch>, core::option::IntoIter<Batch>>;
+/// The parts of a batch. A batch that stays whole needs no allocation.
+pub(super) type Parts<T = Batch> = iter::Chain<alloc::vec::IntoIter<T>, core::option::IntoIter<T>>;
 
 /// The first of several messages in a buffer.
 struct Record<'a> {
@@ -173,15 +185,6 @@ impl<'a> Records<'a> {
 
     fn until(self, rest: &Self) -> Self {
         Self { count: self.count - rest.count, beyond: self.beyond + rest.count, ..self }
-    }
-
-    /// Copies the messages into a new batch, or returns `None` if there are none.
-    fn to_batch(&self) -> Option<Batch> {
-        let mut records = self.clone();
-        let first = Bytes::copy_from_slice(records.next()?.1);
-        let mut builder = BatchBuilder::new(self.subject()?, first);
-        records.for_each(|(topic, payload)| builder.push(topic, payload));
-        Some(builder.finish())
     }
 }
 

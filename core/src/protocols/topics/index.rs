@@ -35,7 +35,7 @@ pub(super) struct Index<T> {
 pub(super) struct Class<T> {
     /// The matching patterns, each represented by its first value. This is unambiguous because a
     /// value belongs to only one pattern.
-    patterns: Vec<T>,
+    pub(super) patterns: Vec<T>,
     /// The subjects of this class that can be recognised without a lookup.
     pub(super) family: Family,
 }

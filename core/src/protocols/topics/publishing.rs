@@ -44,10 +44,16 @@ impl<P: Peer> Topics<P> {
 
     /// The maximum size of the next batch for these subscribers, in bytes.
     pub(crate) fn capacity(&self, subscribers: &[P]) -> u64 {
+        self.free_window(subscribers).min(self.settings.window / BATCHES)
+    }
+
+    /// The free bytes in the fullest send window of these subscribers. Ignores the subscribers that
+    /// are stalled, or whose publications go to a backlog anyway.
+    pub(crate) fn free_window(&self, subscribers: &[P]) -> u64 {
         let links = subscribers.iter().map(|peer| (*peer, &self.links[peer]));
         let open = links.filter(|(peer, it)| !it.is_stalled && !self.is_full(*peer, it));
         let capacities = open.map(|(_, link)| link.outbox.capacity(&self.settings));
-        capacities.fold(self.settings.window / BATCHES, u64::min)
+        capacities.fold(self.settings.window, u64::min)
     }
 
     /// Whether the copy of a member's table is current, as far as this node has heard.
@@ -116,7 +122,7 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Publishes a batch (lines 4 to 7). If its topics have different subscribers,
-    /// `Notice::Published` reports the highest number of subscribers of any topic.
+    /// `Notice::Published` reports the highest number of recipients of any part.
     pub(super) fn publish(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -125,11 +131,10 @@ impl<P: Peer> Topics<P> {
         overflow: Overflow,
     ) {
         let mut members = 0;
-        for part in self.split_by_audience(batch) {
+        for (part, subscribers) in self.divide(batch) {
             let it = Accepted::new(self.published, part, ticket, overflow);
             (self.published, self.is_flushing) = (self.published + it.batch.count, false);
             self.volume += it.size;
-            let subscribers = self.matching(&it.batch.topic);
             members = members.max(subscribers.len() as u32);
             self.distribute(context, &it, subscribers);
         }

@@ -40,6 +40,8 @@ pub(crate) struct TopicOracle {
 
 struct Published {
     at: Duration,
+    /// The number of earlier messages, of all publishers and topics.
+    sequence: usize,
     payload: Bytes,
     /// The processes that have read the message.
     readers: Pids,
@@ -52,6 +54,8 @@ struct Subscription {
     reader: Reader,
     is_established: bool,
     has_ended: bool,
+    /// Whether the subscription has ever paused a publisher.
+    has_paused: bool,
     streams: BTreeMap<(Pid, Topic), Stream>,
 }
 
@@ -69,6 +73,8 @@ struct Stream {
     accounted: usize,
     /// The index of the next message; `None` until the first delivery.
     next: Option<usize>,
+    /// The `sequence` of the last delivered message.
+    latest: Option<usize>,
 }
 
 impl Stream {
@@ -137,13 +143,16 @@ impl TopicOracle {
             reader,
             is_established: false,
             has_ended: false,
+            has_paused: false,
         });
     }
 
-    /// Records whether a subscription has become established. Called each time that the application
-    /// polls it.
+    /// Records whether a subscription has become established, or has paused a publisher. Called
+    /// each time that the application polls it.
     pub(crate) fn on_poll(&mut self, cluster: &Cluster<'_>, index: usize) {
-        let Subscription { pid, id, is_established, .. } = &mut self.subscriptions[index];
+        let Subscription { pid, id, is_established, has_paused, .. } =
+            &mut self.subscriptions[index];
+        *has_paused |= cluster.processes[*pid].endpoint.is_behind(*id);
         *is_established = *is_established || cluster.processes[*pid].endpoint.is_established(*id);
     }
 
@@ -237,6 +246,35 @@ impl TopicOracle {
         );
         (stream.earliest, stream.accounted, stream.next) = (index + 1, 0, Some(index + 1));
         cluster.coverage.count(Counter::Publications);
+        stream.latest = Some(published[&key][index].sequence);
+        self.check_order(cluster, &self.subscriptions[subscription], key)
+    }
+
+    /// Checks that no message on another topic has overtaken the one just delivered. The manual makes
+    /// one exception: another subscription of the node has paused only the overtaken topic.
+    fn check_order(
+        &self,
+        cluster: &Cluster<'_>,
+        it: &Subscription,
+        (from, topic): (Pid, Topic),
+    ) -> Verdict {
+        let process = &cluster.processes[it.pid];
+        let latest = |topic| it.streams.get(&(from, topic)).and_then(|stream| stream.latest);
+        for other in TOPICS.into_iter().filter(|other| *other != topic && latest(*other).is_some())
+        {
+            let mut narrower = self
+                .subscribers(topic)
+                .filter(|second| second.pid == it.pid && !second.topics.contains(&other));
+            ensure!(
+                latest(other) < latest(topic)
+                    || narrower.any(|it| it.has_paused || process.endpoint.is_behind(it.id)),
+                Topics,
+                "{} gets a message of {} on {topic} after a later one on {other}",
+                process.name,
+                cluster.processes[from].name
+            );
+            cluster.coverage.count(Counter::OrderedAcrossTopics);
+        }
         Ok(())
     }
 

@@ -6,6 +6,7 @@
 mod batches;
 mod lagging;
 mod multiplexing;
+mod ordering;
 mod properties;
 mod relays;
 mod sharing;
@@ -120,6 +121,7 @@ pub(super) fn suites() -> Vec<Suite> {
         .into_iter()
         .chain(batches::suites())
         .chain(multiplexing::suites())
+        .chain(ordering::suites())
         .chain(relays::suites())
         .chain(lagging::suites())
         .chain(sharing::suites())
@@ -191,7 +193,7 @@ fn publish<const N: usize>(topics: [&str; N]) -> Vec<Step> {
 }
 
 fn pair(topics: [&str; 2], overflow: Overflow) -> Step {
-    Step::PublishPair(topics.map(|topic| topic.parse().expect("it is valid")), overflow)
+    Step::PublishBatch(topics.map(|topic| topic.parse().expect("it is valid")).into(), overflow)
 }
 
 fn lossy<X: Protocol<ModelPeer>>() -> World<X> {

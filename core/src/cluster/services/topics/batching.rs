@@ -1,45 +1,80 @@
-//! Batches publications that have the same subscribers. A batch stays open until the node next
-//! transmits, or longer if [pacing](super::pacing) delays it.
+//! Collects publications in batches. A batch stays open until the node next transmits, or longer if
+//! [pacing](super::pacing) delays it.
 //!
-//! Flow control is checked only for the first message of a batch. The batch may then grow to the
-//! size of the send window that was free at that time. No member is a recipient of two open
-//! batches, so each member gets its messages in the order of publication.
+//! **Order.** Open batches may be sent in any order, because no subscription matches messages of
+//! two open batches. The subscribers of a topic are its *audience*, and each audience normally has
+//! a batch of its own. If one subscription spans several audiences, these audiences share a batch,
+//! which the protocol later divides.
+//!
+//! **Flow control** is checked only for the first message to an audience. The batch may then grow
+//! to the size of the send window that was free at that time. If audiences have members in common,
+//! all open batches together must also fit into their windows.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use hashbrown::HashMap;
 
 use super::pacing::Pacer;
 use crate::SocketPeer;
 use crate::protocols::topics::unstable::BatchBuilder;
-use crate::protocols::topics::{Audience, Family, Overflow, Request, Topics, size};
+use crate::protocols::topics::{Audience, Family, Overflow, Request, SubscriptionId, Topics, size};
 use crate::subject::{Pattern, Subject};
 
-/// The maximum number of open batches. It is small enough that a linear search costs less than a
-/// protocol step.
+/// The maximum number of audiences in open batches, and thus of open batches. It is small enough
+/// that a linear search costs less than a protocol step.
 pub(super) const MAX_OPEN: usize = 64;
+
+/// A batch takes a second audience only while it is shorter than this many bytes per subscriber. A
+/// longer batch already outweighs its headers and relay routes. Ending it is then cheaper than
+/// sending separate copies to the members that span both audiences.
+const SHORT_PER_MEMBER: u64 = 128;
 
 type Machine = Topics<SocketPeer>;
 
 pub(super) struct Batches {
     /// The open batches, oldest first.
     open: Vec<OpenBatch>,
+    /// The audiences of the open batches. No two have the same members.
+    audiences: Vec<OpenAudience>,
+    /// For each pattern that matches a waiting message, the index of that message's batch. The key
+    /// is the pattern's first subscription. A batch ends before such a subscription changes.
+    holders: HashMap<(SocketPeer, SubscriptionId), usize>,
+    /// The free space in the send windows of overlapping audiences, after the open batches. `None`
+    /// if no audiences have overlapped since the last time that all batches were sent.
+    spare: Option<u64>,
     /// The cached subscribers of the topic that was looked up last.
     audience: Audience<SocketPeer>,
-    /// The index of the most recently used batch, where the next search starts.
+    /// The index of the most recently used audience, where the next search starts.
     latest: usize,
     pacer: Pacer,
 }
 
-pub(super) struct OpenBatch {
+struct OpenAudience {
     members: Vec<SocketPeer>,
+    /// The index of the batch that holds the messages for these members.
+    batch: usize,
+    /// A cached set of topics that may join the batch: they have these subscribers, and need not
+    /// wait for another batch or for a slow reader.
+    admitted: Family,
+    /// Whether the members are numerous enough for pacing.
+    is_paced: bool,
+}
+
+impl OpenAudience {
+    fn overlaps(&self, members: &[SocketPeer]) -> bool {
+        let own = &self.members[..];
+        let (few, many) = if own.len() < members.len() { (own, members) } else { (members, own) };
+        few.iter().any(|it| many.binary_search(it).is_ok())
+    }
+}
+
+pub(super) struct OpenBatch {
     overflow: Overflow,
     messages: BatchBuilder,
-    /// A cached set of topics that may join this batch: they have the same subscribers, and need not
-    /// wait for a slow reader.
-    admitted: Family,
-    /// The bytes that the batch can still take.
+    size: u64,
+    /// The size at which the batch is full.
     capacity: u64,
     /// The earliest time at which the pacer allows the batch to be sent. `None` means no delay: a
     /// batch is not paced if it has few subscribers, or is full.
@@ -55,20 +90,36 @@ impl OpenBatch {
         self.messages.topics().any(|topic| pattern.matches_bytes(topic))
     }
 
-    fn overlaps(&self, members: &[SocketPeer]) -> bool {
-        self.members == members || members.iter().any(|it| self.members.binary_search(it).is_ok())
+    fn accepts(&self, overflow: Overflow) -> bool {
+        self.size < self.capacity && self.overflow == overflow
+    }
+
+    fn push(&mut self, topic: &[u8], payload: &[u8]) {
+        self.messages.reserve((self.capacity - self.size) as usize);
+        self.messages.push(topic, payload);
     }
 
     fn charge(&mut self, size: u64) {
-        self.capacity = self.capacity.saturating_sub(size);
-        self.not_before.take_if(|_| self.capacity == 0);
+        self.size += size;
+        self.not_before.take_if(|_| self.size >= self.capacity);
     }
+}
+
+/// A message that is about to be published.
+#[derive(Clone, Copy)]
+pub(super) struct Candidate<'a> {
+    pub(super) topic: &'a Subject,
+    pub(super) size: u64,
+    pub(super) overflow: Overflow,
+    /// Whether the message may wait in a batch. Long messages and confirmed messages may not.
+    pub(super) may_wait: bool,
 }
 
 impl Batches {
     pub(super) fn new(interval: Duration) -> Self {
         let (audience, pacer) = (Audience::new(), Pacer::new(interval));
-        Self { open: Vec::new(), audience, latest: 0, pacer }
+        let (open, audiences, holders) = Default::default();
+        Self { open, audiences, holders, spare: None, audience, latest: 0, pacer }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -91,50 +142,75 @@ impl Batches {
         payload: &[u8],
         overflow: Overflow,
     ) -> Option<u32> {
-        let batch = self.find(machine, topic).filter(|it| {
-            it.capacity > 0 && it.overflow == overflow && payload.len() <= BatchBuilder::MAX_PAYLOAD
-        })?;
-        batch.messages.reserve(batch.capacity as usize);
-        batch.messages.push(topic, payload);
-        batch.charge(size(topic, payload));
-        Some(batch.members.len() as u32)
+        let size = size(topic, payload);
+        if payload.len() > BatchBuilder::MAX_PAYLOAD || !self.fits(size) {
+            return None;
+        }
+        self.latest = self.find(machine, topic)?;
+        let OpenAudience { ref members, batch, .. } = self.audiences[self.latest];
+        let subscribers = members.len() as u32;
+        let batch = self.open.get_mut(batch).filter(|it| it.accepts(overflow))?;
+        batch.push(topic, payload);
+        batch.charge(size);
+        self.use_windows(size);
+        Some(subscribers)
     }
 
-    /// Finds the open batch for the subscribers of a topic. Returns `None` if there is none, the
-    /// topic is invalid, or the message must wait because a subscriber has paused the topic.
-    fn find(&mut self, machine: &Machine, topic: &[u8]) -> Option<&mut OpenBatch> {
+    fn fits(&self, size: u64) -> bool {
+        self.spare.is_none_or(|spare| size < spare)
+    }
+
+    /// Counts a published message against the send windows that the open batches rely on.
+    pub(super) fn use_windows(&mut self, size: u64) {
+        self.spare = self.spare.map(|spare| spare.saturating_sub(size));
+    }
+
+    /// Finds the index of a topic's audience. Returns `None` if there is none, the topic is invalid,
+    /// or the message must wait for another batch or for a subscriber that has paused the topic.
+    fn find(&mut self, machine: &Machine, topic: &[u8]) -> Option<usize> {
         if self.open.is_empty() || !Subject::is_valid(topic) {
             return None;
         }
-        let mut positions = (self.latest..self.open.len()).chain(0..self.latest);
-        let known = positions.find(|it| self.open[*it].admitted.contains(topic));
-        self.latest = known.or_else(|| self.admit(machine, topic))?;
-        self.open.get_mut(self.latest)
+        let mut positions = (self.latest..self.audiences.len()).chain(0..self.latest);
+        let known = positions.find(|it| self.audiences[*it].admitted.contains(topic));
+        known.or_else(|| self.admit(machine, topic))
     }
 
     fn admit(&mut self, machine: &Machine, topic: &[u8]) -> Option<usize> {
         machine.follow(&mut self.audience, topic);
-        let position = self.open.iter().position(|it| it.members == self.audience.members)?;
-        let batch = &mut self.open[position];
-        if batch.overflow == Overflow::Wait
+        let position = self.audiences.iter().position(|it| it.members == self.audience.members)?;
+        let batch = self.audiences[position].batch;
+        let is_paused = self.open[batch].overflow == Overflow::Wait
             && machine.is_paused(topic)
-            && !machine.can_publish(topic)
-        {
+            && !machine.can_publish(topic);
+        if is_paused || !self.claim_patterns(batch) {
             return None;
         }
-        self.audience.copy_family_to(&mut batch.admitted);
+        self.audience.copy_family_to(&mut self.audiences[position].admitted);
         Some(position)
+    }
+
+    /// Makes a batch the holder of the patterns that match the latest topic. Returns `false` if
+    /// another batch holds one of the patterns.
+    fn claim_patterns(&mut self, batch: usize) -> bool {
+        self.audience.patterns().iter().all(|it| *self.holders.entry(*it).or_insert(batch) == batch)
+    }
+
+    /// The batches that a message on the latest topic must not overtake.
+    fn predecessors(&self) -> impl Iterator<Item = usize> {
+        self.audience.patterns().iter().filter_map(|it| self.holders.get(it).copied())
     }
 
     /// Drops the cached subscribers. Called before a member's subscriptions change, and before a
     /// topic is paused or resumed.
     pub(super) fn forget_audience(&mut self) {
         self.audience = Audience::new();
-        self.open.iter_mut().for_each(|it| it.admitted = Family::default());
+        self.audiences.iter_mut().for_each(|it| it.admitted = Family::default());
     }
 
-    /// Opens a batch, and returns the number of its subscribers. The caller must first end all
-    /// [conflicting batches](Self::take_conflicting).
+    /// Adds the first message to an audience, and returns the number of its subscribers. The caller
+    /// must first end all [conflicting batches](Self::take_conflicting). At most one predecessor is
+    /// then left, which takes the message. Otherwise the message opens a batch.
     pub(super) fn begin(
         &mut self,
         (machine, me): (&Machine, SocketPeer),
@@ -143,32 +219,76 @@ impl Batches {
         overflow: Overflow,
     ) -> u32 {
         machine.follow(&mut self.audience, topic.as_bytes());
-        let (members, size) = (&self.audience.members, size(topic.as_bytes(), &first));
-        let mut batch = OpenBatch {
-            members: members.clone(),
-            overflow,
-            messages: BatchBuilder::new(topic, first),
-            admitted: Family::default(),
-            capacity: machine.capacity(members),
-            not_before: machine.are_many(me, members).then(|| self.pacer.next(members)),
-        };
-        batch.charge(size);
-        self.open.push(batch);
-        members.len() as u32
+        let (members, size) = (self.audience.members.clone(), size(topic.as_bytes(), &first));
+        let batch = self.predecessors().next().unwrap_or(self.open.len());
+        match self.open.get_mut(batch) {
+            Some(predecessor) => predecessor.push(topic.as_bytes(), &first),
+            None => self.open.push(OpenBatch {
+                overflow,
+                messages: BatchBuilder::new(topic, first),
+                size: 0,
+                capacity: machine.capacity(&members),
+                not_before: None,
+            }),
+        }
+        let is_paced = machine.are_many(me, &members);
+        if is_paced {
+            self.open[batch].not_before.get_or_insert_with(|| self.pacer.next(&members));
+        }
+        self.open[batch].charge(size);
+        self.use_windows(size);
+        self.claim_patterns(batch);
+        self.audiences.push(OpenAudience { members, batch, admitted: Family::default(), is_paced });
+        self.audience.members.len() as u32
     }
 
-    /// Ends one batch to make way for a message on this topic. Chooses a batch that shares a
-    /// subscriber with the topic. If there is none but `MAX_OPEN` batches are open, chooses the
-    /// oldest. `None` if no batch has to end.
+    /// Ends one batch to make way for a message that was not [appended](Self::append). `None` if no
+    /// batch has to end.
     pub(super) fn take_conflicting(
         &mut self,
         now: Duration,
         machine: &Machine,
-        topic: &Subject,
+        message: Candidate<'_>,
     ) -> Option<Request<SocketPeer>> {
-        machine.follow(&mut self.audience, topic.as_bytes());
-        let overlapping = self.open.iter().position(|it| it.overlaps(&self.audience.members));
-        Some(self.finish(now, overlapping.or((self.open.len() == MAX_OPEN).then_some(0))?))
+        machine.follow(&mut self.audience, message.topic.as_bytes());
+        let own = self.audiences.iter().find(|it| it.members == self.audience.members);
+        let position = own
+            .map(|it| it.batch)
+            .or_else(|| self.find_overtaken(message))
+            .or_else(|| self.find_excess(machine, message.size))?;
+        Some(self.finish(now, position))
+    }
+
+    /// Finds a predecessor that the message would overtake. The message can join only one
+    /// predecessor, and prefers the one that is to wait longest.
+    fn find_overtaken(&self, message: Candidate<'_>) -> Option<usize> {
+        let joinable = self.predecessors().filter(|it| self.takes_audience(*it, message));
+        let joined = joinable.max_by_key(|it| self.open[*it].not_before);
+        self.predecessors().find(|it| Some(*it) != joined)
+    }
+
+    /// Whether a batch takes a message for a further audience.
+    fn takes_audience(&self, position: usize, message: Candidate<'_>) -> bool {
+        let batch = &self.open[position];
+        let mut audiences = self.audiences.iter().filter(|it| it.batch == position);
+        let members =
+            audiences.next().map_or(0, |it| it.members.len()) + self.audience.members.len();
+        let is_short = batch.size + message.size < SHORT_PER_MEMBER * members as u64;
+        let is_shared = audiences.next().is_some();
+        message.may_wait && batch.accepts(message.overflow) && (is_short || is_shared)
+    }
+
+    /// Finds a batch to end if a message would exceed a shared send window or `MAX_OPEN`. Prefers the
+    /// oldest batch that is not paced.
+    fn find_excess(&mut self, machine: &Machine, size: u64) -> Option<usize> {
+        let members = &self.audience.members;
+        if self.audiences.iter().any(|it| it.overlaps(members)) {
+            let waiting = self.open.iter().map(|it| it.size).sum();
+            let free = machine.free_window(members).saturating_sub(waiting);
+            self.spare = Some(self.spare.map_or(free, |spare| spare.min(free)));
+        }
+        let is_exceeded = !self.fits(size) || self.audiences.len() == MAX_OPEN;
+        is_exceeded.then(|| self.open.iter().position(|it| it.not_before.is_none()).unwrap_or(0))
     }
 
     /// Ends the oldest batch that satisfies `must_end`.
@@ -181,11 +301,18 @@ impl Batches {
     }
 
     fn finish(&mut self, now: Duration, position: usize) -> Request<SocketPeer> {
-        let OpenBatch { members, overflow, messages, not_before, .. } = self.open.remove(position);
-        self.latest = 0;
-        if not_before.is_some() {
-            self.pacer.on_sent(now, members);
+        let OpenBatch { overflow, messages, not_before, .. } = self.open.remove(position);
+        for it in self.audiences.extract_if(.., |it| it.batch == position) {
+            if it.is_paced && not_before.is_some() {
+                self.pacer.on_sent(now, it.members);
+            }
         }
+        self.holders.retain(|_, batch| *batch != position);
+        let indices =
+            self.audiences.iter_mut().map(|it| &mut it.batch).chain(self.holders.values_mut());
+        indices.filter(|it| **it > position).for_each(|it| *it -= 1);
+        self.spare.take_if(|_| self.open.is_empty());
+        self.latest = 0;
         match overflow {
             Overflow::Wait => Request::PublishBatch(messages.finish()),
             Overflow::Drop => Request::PublishOrDrop(messages.finish(), None),

@@ -40,7 +40,8 @@ impl TopicOracle {
             let owed = if counts_all(confirmation) { owed } else { Pids::new() };
             self.confirming.insert((pid, id), (topic, index, owed));
         }
-        let message = Published { at: cluster.now, payload, readers: Pids::new() };
+        let sequence = self.published.values().map(Vec::len).sum();
+        let message = Published { at: cluster.now, sequence, payload, readers: Pids::new() };
         self.published.entry((pid, topic)).or_default().push(message);
     }
 

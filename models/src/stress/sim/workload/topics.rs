@@ -97,6 +97,9 @@ fn read(cluster: &mut Cluster<'_>, oracle: &mut TopicOracle, pid: Pid) -> Verdic
         loop {
             let Subscription { id, index, reader, reads_at } =
                 cluster.processes[pid].topics.subscriptions[slot];
+            // This delivers the node's own due batches. Otherwise a pause could begin and end within
+            // one read, unseen by the oracle.
+            cluster.processes[pid].endpoint.poll_readable();
             oracle.on_poll(cluster, index);
             if reads_at > cluster.now {
                 cluster.wake(pid, reads_at);

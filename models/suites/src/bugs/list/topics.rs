@@ -5,6 +5,7 @@ use super::Bug;
 const TOPICS: &str = "protocols/topics.rs";
 const ALLOWANCE: &str = "protocols/topics/allowance.rs";
 const BACKLOG: &str = "protocols/topics/backlog.rs";
+const DIVIDING: &str = "protocols/topics/dividing.rs";
 const HOPS: &str = "protocols/topics/hops.rs";
 const INBOX: &str = "protocols/topics/inbox.rs";
 const INDEX: &str = "protocols/topics/index.rs";
@@ -208,8 +209,8 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "relays_through_any_member",
         thought: "a member without a matching subscription ignores what it forwards",
-        file: PUBLISHING,
-        right: "self.matching(&it.batch.topic)",
+        file: DIVIDING,
+        right: "self.matching(&batch.topic)",
         wrong: "Vec::from_iter(self.members())",
     },
     Bug {
@@ -348,9 +349,30 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "sends_a_batch_by_its_first_topic",
         thought: "the messages of a batch have the same subscribers",
-        file: PUBLISHING,
-        right: "self.split_by_audience(batch)",
-        wrong: "[batch]",
+        file: DIVIDING,
+        right: "self.has_one_audience(&batch)",
+        wrong: "true",
+    },
+    Bug {
+        name: "divides_by_audience_alone",
+        thought: "order matters only within a topic",
+        file: DIVIDING,
+        right: "spans.entry(*it)",
+        wrong: "spans.entry((it.0, audience))",
+    },
+    Bug {
+        name: "serves_each_subscription",
+        thought: "a part reaches only the subscription for which it was made",
+        file: DIVIDING,
+        right: "!it.is_disjoint(&span)",
+        wrong: "*it == span",
+    },
+    Bug {
+        name: "runs_ahead_of_any_pause",
+        thought: "a backlog keeps the order",
+        file: ALLOWANCE,
+        right: "self.could_reorder(topic)",
+        wrong: "false",
     },
     Bug {
         name: "mixes_topics_for_any_relay",

@@ -21,6 +21,8 @@ use crate::framework::recast;
 use crate::framework::scripted::{self, Scripted, node};
 
 pub(super) const IN_ORDER: &str = "a subscription yields the messages of a topic once and in order, or reports the gap with its topic";
+pub(super) const ACROSS_TOPICS: &str =
+    "a subscription yields the messages of all its topics in the order of publication";
 pub(super) const ACCOUNTED: &str = "every message for a subscription is yielded or reported";
 pub(super) const TRUTHFUL: &str = "a subscriber that is said to have a message yields it";
 pub(super) const PRIVATE: &str =
@@ -67,6 +69,10 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             // The publisher's record of its messages is valid only while the publisher runs. A
             // node's later subscriptions (`index > 0`) may begin at any message.
             !at.is_alive(PUBLISHER) || all.all(|(index, it)| is_in_order(at, it, index > 0))
+        }),
+        Property::new(ACROSS_TOPICS, PropertyKind::Always, |at: &At<'_, X>| {
+            let mut all = users(at).flat_map(|it| &it.subscriptions);
+            all.all(|it| it.yielded.iter().filter_map(|(_, index)| *index).is_sorted())
         }),
         // An entry without an index stands for a missed message.
         Property::new(LOSSLESS, PropertyKind::Always, |at: &At<'_, X>| {
@@ -165,11 +171,11 @@ fn topic(name: &str) -> Subject {
     name.parse().expect("it is valid")
 }
 
-/// The topics of the one or two publications in a protocol message.
+/// The topics of the first and the last publication in a protocol message.
 ///
 /// Each publication's payload is a single byte, its index in `User::published`. The last byte of
-/// the data is always such a payload. If there are two publications, the first one's payload is at
-/// offset 2, behind a length prefix.
+/// the data is always such a payload. If there are several publications, the first one's payload is
+/// at offset 2, behind a length prefix.
 fn topics_in<X: Protocol<ModelPeer>>(at: &At<'_, X>, message: &X::Message) -> BTreeSet<Subject> {
     let bytes = match recast(message) {
         Message::Publication(it) => it.payload,

@@ -5,14 +5,16 @@ use rumormill_core::protocols::topics::Settings;
 use rumormill_models::ModelPeer;
 use rumormill_models::world::{Fault, Scheduler, Setting, group};
 
-use super::properties::{HANDED_OVER, IN_ORDER, LOSSLESS, PRIVATE, SERVED, TRUTHFUL, properties};
+use super::properties::{
+    ACROSS_TOPICS, HANDED_OVER, IN_ORDER, LOSSLESS, PRIVATE, SERVED, TRUTHFUL, properties,
+};
 use super::user::{Machine, Step, User};
 use super::{PUBLISHER, SUBSCRIBER, Seeded, World, publish, settings, settled, subscribe};
 use crate::Suite;
 use crate::framework::case::Case;
 use crate::framework::scripted::Scripted;
 
-const LEAF: ModelPeer = ModelPeer(2);
+pub(super) const LEAF: ModelPeer = ModelPeer(2);
 
 pub(super) fn suites() -> [Suite; 4] {
     let mixed_about = "topics: a subscriber gets one message through a relay, and one directly";
@@ -60,7 +62,7 @@ pub(super) fn two_subscribers<X: Protocol<ModelPeer>>(
 }
 
 fn mixed<X: Protocol<ModelPeer>>() -> World<X> {
-    case(publish(["a", "b"]), &[IN_ORDER, LOSSLESS, PRIVATE])
+    case(publish(["a", "b"]), &[IN_ORDER, ACROSS_TOPICS, LOSSLESS, PRIVATE])
 }
 
 fn lossy<X: Protocol<ModelPeer>>() -> World<X> {

@@ -39,8 +39,8 @@ pub(super) enum Step {
     /// The publisher learns that this member supports batches of several topics.
     Multiplexes(ModelPeer),
     Publish(Subject),
-    /// Publishes a batch of two.
-    PublishPair([Subject; 2], Overflow),
+    /// Publishes a batch with one message for each listed topic.
+    PublishBatch(Vec<Subject>, Overflow),
     Flush,
     /// The publisher flushes just before it stops, and no longer waits for slow readers.
     Leave,
@@ -174,9 +174,11 @@ impl Script for User {
                 let ticket = self.confirms.then_some(payload[0].into());
                 vec![Request::Publish { topic, payload, ticket }]
             }
-            Step::PublishPair([first, second], overflow) => {
-                let mut batch = BatchBuilder::new(first.clone(), self.offer(&first));
-                batch.push(second.as_bytes(), &self.offer(&second));
+            Step::PublishBatch(topics, overflow) => {
+                let mut batch = BatchBuilder::new(topics[0].clone(), self.offer(&topics[0]));
+                topics[1..]
+                    .iter()
+                    .for_each(|topic| batch.push(topic.as_bytes(), &self.offer(topic)));
                 vec![match overflow {
                     Overflow::Drop => Request::PublishOrDrop(batch.finish(), None),
                     _ => Request::PublishBatch(batch.finish()),
