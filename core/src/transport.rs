@@ -16,6 +16,7 @@
 
 pub(crate) mod frame;
 pub(crate) mod path;
+mod recycling;
 mod table;
 
 use alloc::collections::VecDeque;

@@ -23,6 +23,7 @@ use super::frame::{Frame, FrameKind};
 use super::path::{
     Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, Receiver, Rtt, Scratch, Sender,
 };
+use super::recycling::Recycler;
 use crate::SocketPeer;
 use crate::driver::full_batch;
 use crate::util::budget::{self, MemoryBudget};
@@ -113,6 +114,7 @@ pub(crate) struct Paths {
     reassembling_in_lanes: usize,
     /// The memory of all incomplete frames.
     allocated: usize,
+    recycler: Recycler,
     /// The paths on which many bulk frames may wait.
     backlogged: BTreeSet<SocketPeer>,
     scratch: Scratch,
@@ -360,19 +362,21 @@ impl Paths {
             }
         };
         let (before, elsewhere) = (incoming.buffered(), self.allocated - incoming.allocated());
-        let frame = incoming.join(fragment, *total < REASSEMBLY);
+        let mut frame = incoming.join(fragment, *total < REASSEMBLY);
         // Even a short frame may span two chunks.
-        let is_long = incoming.buffered() > self.max_datagram;
+        let [was_long, is_long] = [before, incoming.buffered()].map(|it| it > self.max_datagram);
         if is_long && self.budget.is_limited() {
             let kind = FrameKind::of(incoming.beginning());
             if incoming.buffered() > capacity(self.budget, kind, all - before) {
                 incoming.refuse();
                 self.refused.push((from, kind));
             }
-        } else if is_long && elsewhere + path.expected <= RESERVED {
-            incoming.reserve(path.expected);
-        } else if let Some(frame) = frame.as_ref().filter(|_| before > self.max_datagram) {
-            path.expected = frame.len() + frame.len() / 8;
+        } else if is_long && !was_long && elsewhere + path.expected <= RESERVED {
+            let recycled = self.recycler.take(RESERVED - elsewhere);
+            incoming.move_to(recycled.unwrap_or_else(|| Vec::with_capacity(path.expected)));
+        } else if let Some(whole) = frame.take_if(|_| was_long && !self.budget.is_limited()) {
+            path.expected = whole.len() + whole.len() / 8;
+            frame = Some(self.recycler.keep(whole));
         }
         self.allocated = elsewhere + incoming.allocated();
         *total = *total + incoming.buffered() - before;
@@ -399,6 +403,7 @@ impl Paths {
 
     /// Frees the memory of idle paths, and forgets those to former neighbours.
     pub(super) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
+        self.recycler = Recycler::default();
         self.watched.retain(|peer| {
             let path = self.table.get_mut(peer).expect("only a review removes a path");
             let is_idle = !path.is_ready && path.deadline.is_none();

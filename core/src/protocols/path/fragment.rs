@@ -150,6 +150,7 @@ impl Content {
     }
 
     /// Takes the first `length` bytes, which must include the whole header.
+    #[inline]
     pub(super) fn split_to(&mut self, length: usize) -> Self {
         let header = self.header.take();
         Self { header, bytes: self.bytes.split_to(length - header.map_or(0, Header::len)) }
@@ -299,18 +300,7 @@ impl Reassembly {
             return None;
         }
         self.bytes.extend_from_slice(&bytes);
-        is_last.then(|| self.finish())
-    }
-
-    /// Takes the reassembled bytes. They are copied if the buffer is less than half full, so that
-    /// the caller does not keep a large reservation alive.
-    fn finish(&mut self) -> Bytes {
-        let whole = mem::take(&mut self.bytes);
-        if whole.capacity() > 2 * whole.len() {
-            Bytes::copy_from_slice(&whole)
-        } else {
-            whole.into()
-        }
+        is_last.then(|| mem::take(&mut self.bytes).into())
     }
 
     pub(super) fn discard(&mut self) {
@@ -335,9 +325,10 @@ impl Incoming {
         self.frame.bytes.capacity()
     }
 
-    /// Allocates the memory for a frame of this length.
-    pub(crate) fn reserve(&mut self, length: usize) {
-        self.frame.bytes.reserve_exact(length.saturating_sub(self.buffered()));
+    /// Moves the incomplete frame into an empty buffer, which should have capacity for all of it.
+    pub(crate) fn move_to(&mut self, mut buffer: Vec<u8>) {
+        buffer.extend_from_slice(&self.frame.bytes);
+        self.frame.bytes = buffer;
     }
 
     pub(crate) fn beginning(&self) -> &[u8] {

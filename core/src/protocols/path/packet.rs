@@ -150,6 +150,7 @@ impl Data {
     }
 
     /// Takes the first of the `left` chunks that remain of a bundle.
+    #[inline]
     fn next_chunk(rest: &mut Chunk, left: usize) -> Chunk {
         let content = rest.content.split_to(rest.content.len().div_ceil(left));
         let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);
