@@ -27,7 +27,9 @@
 mod builder;
 #[cfg(feature = "tls")]
 mod certificate;
+mod cork;
 mod events;
+mod gathering;
 pub mod gauges;
 mod handlers;
 pub mod hosting;

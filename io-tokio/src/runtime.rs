@@ -78,6 +78,14 @@ impl Runtime {
         if self.thread.is_none() {
             return catch_panic(callback).await.ok();
         }
+        // The box keeps this future small for the nodes without a dedicated thread.
+        Box::pin(self.run_elsewhere(callback)).await
+    }
+
+    async fn run_elsewhere<T: Send + 'static>(
+        &self,
+        callback: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
         let Some(application) = &self.application else { return self.run_in_pool(callback).await };
         // The task takes the callback from this slot only when it starts. A runtime that has shut
         // down drops the task without starting it. The callback is then still in the slot, and runs

@@ -1,5 +1,6 @@
 //! The clock, the entropy and the locks of the operating system.
 
+use std::hint::spin_loop;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
@@ -28,4 +29,18 @@ pub(crate) fn random() -> Entropy {
 /// must still be able to read its state.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Like [`lock`], but first spins with exponential backoff, for some microseconds in all.
+///
+/// The standard mutex stops spinning once a thread sleeps on it. Threads that each hold the lock
+/// very briefly then form a convoy, and pay for a system call at each handover.
+pub(crate) fn lock_with_backoff<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    for spins in [8, 16, 32, 64, 128, 256] {
+        if let Ok(guard) = mutex.try_lock() {
+            return guard;
+        }
+        (0..spins).for_each(|_| spin_loop());
+    }
+    lock(mutex)
 }

@@ -34,6 +34,7 @@
 //! A slow handler ties up the asker's slots for its member, and that member's capacity for running
 //! handlers. Both nodes therefore keep a *reserve* for the handlers that have few queries open.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -78,7 +79,7 @@ pub struct Queries<P: Peer> {
     armed: BTreeSet<Timer>,
 
     /// The open queries of this node.
-    open: BTreeMap<QueryId, Open<P>>,
+    open: BTreeMap<QueryId, Box<Open<P>>>,
     /// The identifier of this node's next query.
     next: QueryId,
     slots: Slots<P>,

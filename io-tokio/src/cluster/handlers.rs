@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rumormill_core::cluster::Endpoint;
 use rumormill_core::cluster::placement::Job;
-use rumormill_core::cluster::queries::Query;
+use rumormill_core::cluster::queries::{Query, RequestId};
 
 use super::waiters::BoxFuture;
 
@@ -18,6 +18,9 @@ pub(super) type Handler = Arc<Callback>;
 /// The query handlers, by name. Never drop a handler under the node's lock: it may own handles of
 /// the node, which take that lock when they are dropped.
 pub(super) type Handlers = BTreeMap<String, Handler>;
+
+/// The results of handlers, each with the query that it answers.
+pub(super) type Answers = Vec<(RequestId, Result<Bytes, String>)>;
 
 /// Runs the application's code for the shards of one placement: each job starts, calls, merges or
 /// stops a shard. Like a handler, a worker must never be dropped under the node's lock.

@@ -35,6 +35,7 @@ use std::time::Duration;
 use bytes::Bytes;
 pub use rumormill_core::cluster::queries::*;
 use rumormill_core::unstable::queueing::submit_query;
+use tokio::task::coop;
 use tokio::time::timeout;
 
 pub use self::call::PendingCall;
@@ -43,6 +44,7 @@ use super::shared::{Shared, TIMEOUT};
 use super::stream::impl_stream;
 use super::waiters::BoxFuture;
 use super::{Cluster, Recipients, ServiceError};
+use crate::system::lock;
 use rumormill_core::cluster::Stale;
 
 /// The error of a handler. The asker gets its text.
@@ -189,17 +191,22 @@ where
     })
 }
 
-/// Runs a handler, and answers with its result.
-pub(super) async fn handle(shared: Arc<Shared>, handler: Handler, query: Query) {
+/// Runs a handler, and answers with its result. The box keeps the task small, since each nested
+/// future would have space for its own copy of the query.
+pub(super) async fn handle(shared: Arc<Shared>, handler: Handler, query: Box<Query>) {
     let (id, limit) = (query.id, query.timeout);
-    let handling = shared.runtime.run_callback(async move { handler(query).await });
+    let handling = shared.runtime.run_callback(async move { handler(*query).await });
+    // The block creates its timer only if the handler has to wait. The timer must fire even if the
+    // handler uses up the task's whole budget in each poll.
+    let cancelled = coop::unconstrained(async { timeout(limit, shared.closed()).await });
     tokio::select! {
         biased;
-        Ok(result) = timeout(limit, handling) => {
+        result = handling => {
             let result = result.unwrap_or_else(|| Err("the handler has panicked".into()));
-            shared.update(|state, now| state.endpoint.answer(now, id, result));
+            lock(&shared.answers).push((id, result));
+            shared.work.notify_one();
         }
-        _ = timeout(limit, shared.closed()) => {}
+        _ = cancelled => {}
     }
 }
 
@@ -223,20 +230,20 @@ impl IntoFuture for PendingQuery {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let Self { cluster: Cluster { shared, .. }, name, payload, to, timeout } = &self;
-            let asking =
-                waiting::send(shared, *timeout, ServiceError::is_transient, |node, now, left| {
-                    submit_query(node, now, name, payload.clone(), to, left)
-                });
-            asking.await.map(|id| Replies::new(shared, id))
+            let sending = waiting::send(
+                shared,
+                *timeout,
+                ServiceError::is_transient,
+                |node, now, left| submit_query(node, now, name, payload.clone(), to, left),
+                |state, _, id| (id, state.endpoint.freshness()),
+            );
+            let (id, freshness) = sending.await?;
+            Ok(Replies { shared: Arc::clone(shared), id, freshness })
         })
     }
 }
 
 impl Replies {
-    fn new(shared: &Arc<Shared>, id: QueryId) -> Self {
-        Self { shared: Arc::clone(shared), id, freshness: shared.lock().endpoint.freshness() }
-    }
-
     /// Whether the node's member list was [fresh](Cluster::freshness) when it chose the recipients.
     ///
     /// # Errors

@@ -22,7 +22,8 @@ use tokio::sync::{self, Notify};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::handlers::{Handlers, Worker};
+use super::cork::Cork;
+use super::handlers::{Answers, Handlers, Worker};
 use super::subscribers::Subscribers;
 use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
@@ -32,7 +33,7 @@ use crate::net::memory::Process;
 use crate::net::network::{Network, Socket};
 use crate::net::tcp::{Monitor, Security};
 use crate::runtime::Runtime;
-use crate::system::lock;
+use crate::system::{lock, lock_with_backoff};
 
 /// The default timeout of queries, calls and statistics. Confirmations have the same default.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -65,6 +66,10 @@ pub(crate) struct Shared {
     /// The event queues have their own lock, so that a consumer does not wait for the node's task.
     /// Lock `state` first.
     pub(super) subscribers: Mutex<Subscribers>,
+    /// The answers that the task has yet to pass to the endpoint. They have their own lock, so that
+    /// a handler does not wait for the node's task.
+    pub(super) answers: Mutex<Answers>,
+    pub(super) cork: Cork,
     /// Senders wait for capacity in FIFO order, so that short messages do not starve a long one.
     pub(super) turn: sync::Mutex<()>,
     /// Wakes the task.
@@ -133,6 +138,8 @@ impl Shared {
                 protocol_commit: None,
             }),
             subscribers: Mutex::default(),
+            answers: Mutex::default(),
+            cork: Cork::default(),
             turn: sync::Mutex::default(),
             work: Notify::new(),
             progress: Notify::new(),
@@ -145,7 +152,7 @@ impl Shared {
             !ptr::eq(LENT.get(), self),
             "the closure of `read` cannot call its node; do that before or after it"
         );
-        lock(&self.state)
+        lock_with_backoff(&self.state)
     }
 
     /// Lets the application read the endpoint. If it calls the node meanwhile, that panics instead of deadlocking.

@@ -1,12 +1,10 @@
 //! The event loop of a node: it moves datagrams and events between the endpoint and the outside.
 //! One iteration of the loop is called a *turn*.
 
-use std::future::poll_fn;
 use std::io::ErrorKind;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, MutexGuard};
-use std::task::Poll;
 use std::time::Duration;
 use std::{iter, mem};
 
@@ -15,11 +13,13 @@ use rumormill_core::unstable::transmit::Transmits;
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
-use super::handlers::{Handler, Worker, poll_query};
+use super::gathering::Gathering;
+use super::handlers::{Answers, Handler, Worker, poll_query};
 use super::keys::KeyStore;
 use super::placement::{Job, serving};
 use super::queries::{self, Query};
 use super::shared::{Shared, State};
+use super::waiters::Returns;
 use crate::catalogue::{Catalogue, QueryResponder};
 use crate::log::{self, TARGET};
 use crate::net::network::Socket;
@@ -30,11 +30,6 @@ use crate::system::lock;
 /// batch takes about four system calls with receive offload, and a few hundred microseconds to
 /// process.
 const BATCH: usize = 256;
-
-/// When the task sees several queries in progress at once, it [batches
-/// requests](queue_behind_others) for this many turns. This gives the handlers for a burst of
-/// queries time to finish.
-const SHARED_TURNS: u8 = 16;
 
 type Guard<'a> = MutexGuard<'a, State>;
 
@@ -52,8 +47,12 @@ pub(super) struct Task {
     queries: Vec<(Handler, Query)>,
     /// Shard jobs that are spawned once the lock is released.
     jobs: Vec<(Worker, Job)>,
-    /// For how many more turns requests are gathered; see [`SHARED_TURNS`].
-    shared_turns: u8,
+    /// The results that callers get once the lock is released. A caller that woke earlier would
+    /// block on the lock with its next call.
+    returns: Returns,
+    /// An empty buffer, which is swapped with [`Shared::answers`].
+    answers: Answers,
+    gathering: Gathering,
     closer: Closer,
 }
 
@@ -76,7 +75,9 @@ impl Task {
             deferred: Vec::new(),
             queries: Vec::new(),
             jobs: Vec::new(),
-            shared_turns: 0,
+            returns: Vec::new(),
+            answers: Vec::new(),
+            gathering: Gathering::default(),
             closer: Closer(shared),
         }
     }
@@ -93,6 +94,10 @@ impl Task {
         let mut timer = pin!(sleep_until(shared.start));
         tracing::info!(target: TARGET, me = %shared.id, "started");
         loop {
+            // The in-memory network has no system calls to save.
+            if shared.process.is_none() {
+                shared.cork.wait().await;
+            }
             let (deadline, is_busy) = self.turn(shared);
             self.handle_deferred(shared);
             shared.progress.notify_waiters();
@@ -108,9 +113,7 @@ impl Task {
             // requests, datagrams and timers.
             tokio::select! {
                 biased;
-                () = shared.work.notified() => if self.shared_turns > 0 {
-                    queue_behind_others().await;
-                },
+                () = shared.work.notified() => self.gathering.wait().await,
                 () = self.socket.readable() => {}
                 () = &mut timer => {}
             }
@@ -128,6 +131,8 @@ impl Task {
     fn turn(&mut self, shared: &Shared) -> (Option<Duration>, bool) {
         let (mut state, now) = (shared.lock(), shared.start.elapsed());
         shared.read_clock(&mut state, now);
+        mem::swap(&mut self.answers, &mut lock(&shared.answers));
+        self.answers.drain(..).for_each(|(id, result)| state.endpoint.answer(now, id, result));
         let (mut state, has_more) = self.receive(shared, state, now);
         shared.latest_turn.store(now.as_millis() as u64, Relaxed);
         state.endpoint.handle_timeout(now);
@@ -139,11 +144,9 @@ impl Task {
         let jobs = iter::from_fn(|| endpoint.poll_job());
         self.jobs.extend(jobs.map(|job| (Arc::clone(&workers[job.placement.as_str()]), job)));
         let mut state = self.transmit(shared, state);
-        self.shared_turns = match self.queries.len() + state.waiters.queries.len() {
-            0 | 1 => self.shared_turns.saturating_sub(1),
-            _ => SHARED_TURNS,
-        };
-        self.dispatch(&mut state, shared);
+        let asking = state.waiters.queries.len() + state.waiters.calls.len();
+        self.gathering.on_turn(self.queries.len() + asking);
+        self.dispatch(&mut state, shared, now);
         let deadline = state.endpoint.poll_timeout();
         (deadline, has_more || deadline <= Some(now))
     }
@@ -194,7 +197,7 @@ impl Task {
     }
 
     /// Passes each event to the call that waits for it, or to the subscribers.
-    fn dispatch(&mut self, state: &mut State, shared: &Shared) {
+    fn dispatch(&mut self, state: &mut State, shared: &Shared, now: Duration) {
         let State { endpoint, waiters, key_operations, .. } = state;
         let mut subscribers = lock(&shared.subscribers);
         while let Some(event) = endpoint.poll_event() {
@@ -213,12 +216,15 @@ impl Task {
             }
         }
         endpoint.set_backlog(subscribers.wake());
-        waiters.wake(endpoint);
+        waiters.wake(endpoint, now, &mut self.returns);
     }
 
     fn handle_deferred(&mut self, shared: &Shared) {
+        for (caller, result) in self.returns.drain(..) {
+            let _the_caller_may_be_gone = caller.send(result);
+        }
         for (handler, query) in self.queries.drain(..) {
-            shared.spawn(queries::handle(Arc::clone(&self.closer.0), handler, query));
+            shared.spawn(queries::handle(Arc::clone(&self.closer.0), handler, query.into()));
         }
         for (worker, job) in self.jobs.drain(..) {
             shared.spawn(serving::run(Arc::clone(&self.closer.0), worker, job));
@@ -240,22 +246,6 @@ impl Task {
             }
         }
     }
-}
-
-/// Lets the tasks that are ready run first, so that their requests share a turn and its datagrams.
-///
-/// Without this, tokio would run the node's task immediately after the first task that wakes it.
-/// Unlike [`yield_now`], this does not poll for I/O. It does wake an idle worker thread, which adds
-/// latency, so it is used only under concurrent load.
-fn queue_behind_others() -> impl Future<Output = ()> {
-    let mut has_queued = false;
-    poll_fn(move |cx| {
-        if mem::replace(&mut has_queued, true) {
-            return Poll::Ready(());
-        }
-        cx.waker().wake_by_ref();
-        Poll::Pending
-    })
 }
 
 impl Drop for Closer {

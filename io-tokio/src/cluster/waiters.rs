@@ -5,6 +5,7 @@ use std::mem;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::gauges::{CollectionId, Stats};
@@ -21,6 +22,11 @@ use crate::latch::Latch;
 use crate::sent::Reporter;
 
 pub(super) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+type CallResult = Result<Bytes, CallError>;
+
+/// The results of calls, each with the channel to its caller.
+pub(super) type Returns = Vec<(oneshot::Sender<CallResult>, CallResult)>;
 
 /// The outcome to return if the node stops before a confirmation has ended.
 pub(super) fn unreported() -> Outcome<SocketPeer> {
@@ -42,6 +48,7 @@ pub(super) struct Waiters {
     /// The queries that wait to be sent.
     pub(super) tickets: Calls<Ticket, ()>,
     pub(super) queries: Streams<QueryId>,
+    pub(super) calls: Calls<QueryId, CallResult>,
     pub(super) publications: Calls<PublicationId, Outcome<SocketPeer>>,
     /// The topics whose publishers are waiting for capacity. Removing an entry wakes them. Grouping
     /// by topic lets the node's task check each topic once, however many publishers wait.
@@ -52,7 +59,7 @@ pub(super) struct Waiters {
     pub(super) answers: Streams<(Arc<str>, CallId)>,
     /// The queue of the calls to each protocol.
     pub(super) turns: BTreeMap<String, Arc<Mutex<()>>>,
-    pub(super) shard_calls: Calls<CallId, Result<Bytes, CallError>>,
+    pub(super) shard_calls: Calls<CallId, CallResult>,
     /// The watches of placements, by stream number.
     pub(super) rebalances: Streams<u64>,
     /// The endpoint's counter of placement changes, as last seen. When it changes, the `rebalances`
@@ -93,6 +100,21 @@ impl Waiters {
         self.blocked.entry(topic.into()).or_default().opened()
     }
 
+    /// Lets the node's task read the reply to a call, so that the caller need not lock the node again.
+    pub(super) fn add_call(
+        &mut self,
+        endpoint: &mut Endpoint,
+        now: Duration,
+        id: QueryId,
+    ) -> oneshot::Receiver<CallResult> {
+        let result = self.calls.add(id);
+        // A call that was sent from the queue may have been answered before its caller has woken.
+        if let Some(reply) = endpoint.poll_reply(now, id) {
+            self.calls.complete(id, reply.into_result());
+        }
+        result
+    }
+
     pub(super) fn number_stream(&mut self) -> u64 {
         self.last_stream += 1;
         self.last_stream
@@ -125,7 +147,8 @@ impl Waiters {
     }
 
     /// Wakes the streams that have something to yield, and the publishers that can go on.
-    pub(super) fn wake(&mut self, endpoint: &mut Endpoint) {
+    /// Adds the results of calls to `returns`.
+    pub(super) fn wake(&mut self, endpoint: &mut Endpoint, now: Duration, returns: &mut Returns) {
         self.blocked.retain(|topic, waiting| waiting.has_waiters() && endpoint.is_blocked(topic));
         while let Some(id) = endpoint.poll_readable() {
             self.subscriptions.remove(id).into_iter().for_each(Waker::wake);
@@ -135,6 +158,9 @@ impl Waiters {
         }
         while let Some(id) = endpoint.poll_replied() {
             self.queries.remove(id).into_iter().for_each(Waker::wake);
+            if let Some(caller) = self.calls.remove(id) {
+                returns.extend(endpoint.poll_reply(now, id).map(|it| (caller, it.into_result())));
+            }
         }
         while let Some(name) = endpoint.poll_notified() {
             let notified = self.notices.0.extract_if(.., |key, _| name == &*key.0);
@@ -162,9 +188,17 @@ impl<K: Ord, T> Calls<K, T> {
         receiver
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn remove(&mut self, id: K) -> Option<oneshot::Sender<T>> {
+        self.0.remove(&id)
+    }
+
     pub(super) fn complete(&mut self, id: K, result: T) {
         // The application may have dropped the future.
-        drop(self.0.remove(&id).map(|call| call.send(result)));
+        drop(self.remove(id).map(|call| call.send(result)));
     }
 }
 

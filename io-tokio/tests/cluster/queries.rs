@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::task::{Context, Waker};
 
 use bytes::Bytes;
 use rumormill_tokio::cluster::queries::{Answer, CallError, PendingQuery};
@@ -161,6 +162,35 @@ async fn a_slow_query_outlasts_many_others_and_an_abandoned_handler_is_cancelled
     assert_eq!(answers(ask("xxx")).await?, [Answer::Silent]);
     b.stop_responding("sleep");
     assert!(cancelled.recv().await.is_none() && begun.elapsed() < secs(151));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_calls_free_their_slots_at_once() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(4)).await?;
+    b.respond("echo", |query| async { Ok(query.payload) })?;
+    for _ in 0..3000 {
+        let mut call = a.call(b.id(), "echo", "dropped").into_future();
+        assert!(call.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    }
+    assert_eq!(a.metrics().queries_sent, 3000, "no call has waited for a slot");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_are_answered_while_their_futures_are_not_polled() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(4)).await?;
+    b.respond("echo", |query| async { Ok(query.payload) })?;
+    let call = |number: usize| a.call(b.id(), "echo", number.to_string()).into_future();
+    let mut calls = Vec::from_iter((0..1500).map(call));
+    for call in &mut calls {
+        assert!(call.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    }
+    assert!(a.metrics().queries_sent < 1500, "some calls wait in the queue");
+    sleep(secs(5)).await;
+    for (number, call) in calls.into_iter().enumerate() {
+        assert_eq!(timeout(secs(1), call).await??, number.to_string());
+    }
     Ok(())
 }
 

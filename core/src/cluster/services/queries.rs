@@ -166,6 +166,9 @@ impl QueriesService {
     }
 
     pub(crate) fn poll_reply(&mut self, cx: &mut Cx<'_>, id: QueryId) -> Option<Reply> {
+        if !self.protocol.machine.is_readable(id) {
+            return None;
+        }
         let Notice::Read { from, answer, .. } = self.request(cx, Request::Read(id))? else {
             return None;
         };
@@ -185,7 +188,9 @@ impl QueriesService {
     }
 
     pub(crate) fn close_query(&mut self, cx: &mut Cx<'_>, id: QueryId) {
-        self.request(cx, Request::Close(id));
+        if self.is_open(id) {
+            self.request(cx, Request::Close(id));
+        }
         self.deadlines.remove(&id);
         self.readable.remove(&id);
         self.diverted.open.remove(&id);

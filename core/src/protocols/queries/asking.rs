@@ -77,6 +77,11 @@ impl<P: Peer> Queries<P> {
         self.open.contains_key(&id)
     }
 
+    /// Whether a query has an unread answer.
+    pub(crate) fn is_readable(&self, id: QueryId) -> bool {
+        self.open.get(&id).is_some_and(|open| !open.answers.is_empty())
+    }
+
     /// Whether another query to this handler of these members may be opened.
     pub(crate) fn has_slot(&self, name: &Subject, members: &[P]) -> bool {
         self.slots.find(name, members).is_some()
@@ -94,7 +99,7 @@ impl<P: Peer> Queries<P> {
             return self.slots.release(open.permit);
         }
         open.waiting.keys().for_each(|it| self.slots.charge(*it, &open.name, open.permit));
-        self.open.insert(id, open);
+        self.open.insert(id, open.into());
         self.send_burst(context, id);
         self.arm(context, Timer::Poll);
     }

@@ -1,13 +1,14 @@
 //! A call: a query to one member, with one result.
 
+use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::unstable::queueing::submit_call;
 
-use super::{CallError, Callee, Replies, waiting};
+use super::{CallError, Callee, QueryId, waiting};
 use crate::cluster::Cluster;
-use crate::cluster::shared::TIMEOUT;
+use crate::cluster::shared::{Shared, TIMEOUT};
 use crate::cluster::waiters::BoxFuture;
 
 /// A call; see [`Cluster::call`]. Await it for the handler's value. If it is dropped meanwhile, the handler may still run.
@@ -20,6 +21,9 @@ pub struct PendingCall {
     payload: Bytes,
     timeout: Duration,
 }
+
+/// A call that waits for its reply. Dropping this closes the call.
+struct Unanswered<'a>(&'a Shared, QueryId);
 
 impl Cluster {
     /// Asks one member to run its [handler](Self::respond) of this name on a payload of up to 1 MiB.
@@ -51,12 +55,27 @@ impl IntoFuture for PendingCall {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let Self { cluster: Cluster { shared, .. }, to, name, payload, timeout } = &self;
-            let calling =
-                waiting::send(shared, *timeout, CallError::is_transient, |node, now, left| {
-                    submit_call(node, now, to, name, payload.clone(), left)
-                });
-            let mut replies = Replies::new(shared, calling.await?);
-            replies.next().await.ok_or(CallError::NoReply)?.into_result()
+            let sending = waiting::send(
+                shared,
+                *timeout,
+                CallError::is_transient,
+                |node, now, left| submit_call(node, now, to, name, payload.clone(), left),
+                |state, now, id| (id, state.waiters.add_call(&mut state.endpoint, now, id)),
+            );
+            let (id, result) = sending.await?;
+            let unanswered = Unanswered(shared, id);
+            let result = result.await;
+            mem::forget(unanswered);
+            result.unwrap_or(Err(CallError::NoReply))
         })
+    }
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        self.0.update(|state, now| {
+            state.endpoint.close_query(now, self.1);
+            state.waiters.calls.remove(self.1);
+        });
     }
 }

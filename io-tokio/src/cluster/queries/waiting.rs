@@ -1,6 +1,7 @@
 //! Waits until the node has sent a query or a call.
 
 use std::mem;
+use std::ops::ControlFlow::{Break, Continue};
 use std::time::Duration;
 
 use rumormill_core::cluster::{Endpoint, ServiceError};
@@ -8,7 +9,7 @@ use rumormill_core::unstable::queueing::{self, Submitted, Ticket};
 use tokio::time::Instant;
 
 use super::QueryId;
-use crate::cluster::shared::Shared;
+use crate::cluster::shared::{Shared, State};
 
 /// A query in the node's fair queue. Dropping this withdraws the query, or closes it if it has just
 /// been sent.
@@ -16,30 +17,30 @@ struct Queued<'a>(&'a Shared, Ticket);
 
 /// Submits a query, and waits for at most `limit` until it is sent. The last argument of `submit`
 /// is the time left. An error means that nothing was sent.
-pub(super) async fn send<E: Clone + PartialEq + From<ServiceError>>(
+///
+/// Returns the result of `on_sent`, which runs under the node's lock.
+pub(super) async fn send<T, E: Clone + PartialEq + From<ServiceError>>(
     shared: &Shared,
     limit: Duration,
     is_transient: fn(&E) -> bool,
     mut submit: impl FnMut(&mut Endpoint, Duration, Duration) -> Result<Submitted, E>,
-) -> Result<QueryId, E> {
+    on_sent: impl Fn(&mut State, Duration, QueryId) -> T,
+) -> Result<T, E> {
     let (begun, mut left) = (Instant::now(), limit);
     loop {
-        let mut dequeued = None;
         let submitting = shared.retry_within(left, is_transient, |state, now, left| {
-            let submitted = submit(&mut state.endpoint, now, left)?;
-            if let Submitted::Queued(ticket) = submitted {
-                dequeued = Some(state.waiters.tickets.add(ticket));
-            }
-            Ok(submitted)
+            Ok(match submit(&mut state.endpoint, now, left)? {
+                Submitted::Sent(id) => Break(on_sent(state, now, id)),
+                Submitted::Queued(ticket) => Continue((ticket, state.waiters.tickets.add(ticket))),
+            })
         });
-        let queued = match submitting.await? {
-            Submitted::Sent(id) => return Ok(id),
-            Submitted::Queued(ticket) => Queued(shared, ticket),
+        let (queued, dequeued) = match submitting.await? {
+            Break(sent) => return Ok(sent),
+            Continue((ticket, dequeued)) => (Queued(shared, ticket), dequeued),
         };
         // However the wait ends, only the ticket tells whether the query was sent.
-        let dequeued = dequeued.expect("the query is queued");
         _ = shared.runtime.timeout(limit.saturating_sub(begun.elapsed()), dequeued).await;
-        let sent = queued.redeem();
+        let sent = queued.redeem().map(|id| shared.update(|state, now| on_sent(state, now, id)));
         mem::forget(queued);
         left = limit.saturating_sub(begun.elapsed());
         if sent.is_some() || left.is_zero() {

@@ -122,7 +122,8 @@ impl IntoFuture for Publish {
             let publishing = cluster.shared.retry(ServiceError::is_transient, |state, now| {
                 state.endpoint.publish_with(now, &topic, payload.clone(), overflow)
             });
-            publishing.await
+            // The box keeps the future small for the messages that need no retry.
+            Box::pin(publishing).await
         })
     }
 }
@@ -138,6 +139,7 @@ fn try_publish(
 ) -> Result<u32, Option<impl Future<Output = ()> + Send + use<>>> {
     let mut state = shared.lock();
     if let Some(members) = state.endpoint.append_to_batch(topic, payload, overflow) {
+        shared.cork.count_message();
         return Ok(members);
     }
     let result =
