@@ -39,7 +39,8 @@ impl Outcome {
     }
 }
 
-// In the order of the help, whose groups are in `help.rs`.
+// The subcommands are declared in the order in which `--help` lists them. `help.rs` assigns them to
+// groups.
 #[derive(Subcommand)]
 pub(crate) enum Command {
     Run(Box<node::run::Arguments>),

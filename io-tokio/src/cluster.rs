@@ -108,7 +108,7 @@ impl Cluster {
         Self { shared: Arc::clone(&self.shared), _owner: None }
     }
 
-    /// The identity of this node: its advertised address, and its epoch.
+    /// The identity of this node: its advertised address, and its *epoch*, a number that grows with each restart.
     #[must_use]
     pub fn id(&self) -> SocketPeer {
         self.shared.id
@@ -219,7 +219,8 @@ impl Cluster {
         self.shared.lock().endpoint.links()
     }
 
-    /// The size of the cluster. `None` until an overlay has its first estimate.
+    /// The size of the cluster. In overlay mode, where a node knows only some of the members, this is `None` until the
+    /// node has its first estimate.
     #[must_use]
     pub fn size(&self) -> Option<Size> {
         self.shared.lock().endpoint.size()
@@ -230,7 +231,8 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.sample_size(now));
     }
 
-    /// The aggregate of the members' [values](Config::value). `None` until an overlay has its first estimate.
+    /// The aggregate of the members' [values](Config::value). In overlay mode, this is `None` until the node has its
+    /// first estimate.
     #[must_use]
     pub fn aggregate(&self) -> Option<Aggregate> {
         self.shared.lock().endpoint.aggregate()
@@ -381,8 +383,8 @@ impl Cluster {
         self.shared.lock().endpoint.flushed()
     }
 
-    /// As [`leave`](Self::leave), with a firm timeout: neither moving shards nor a lagging
-    /// subscriber extend the flush.
+    /// As [`leave`](Self::leave), with a firm timeout. The flush ends on time even if shards are still moving, or a
+    /// subscriber is still catching up.
     ///
     /// # Errors
     /// The messages that a live member has not confirmed.

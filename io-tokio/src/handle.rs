@@ -61,7 +61,7 @@ pub struct Handle<X: Protocol<SocketPeer>> {
 /// A command from a handle, which the task executes between two events.
 enum Command<X: Protocol<SocketPeer>> {
     Inspect(Inspect<X>),
-    /// Passes a request to the state machine, ahead of those that wait for capacity.
+    /// Passes a request to the state machine, ahead of any requests that wait for capacity.
     Request(X::Request),
     /// Lets the node wait for acknowledgements before it stops.
     Flush,

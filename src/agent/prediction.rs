@@ -2,8 +2,9 @@
 //! sent. The node's status reports the prediction beside the observed number.
 //!
 //! A node's first message is [flooded](Flood), and later ones follow the same paths. A hop is assumed to take half of
-//! the preset's maximum round-trip time, plus one gossip interval, after which a lost datagram is retransmitted. Most
-//! networks are much faster, so a message that lags behind the prediction indicates heavy loss or slow nodes.
+//! the maximum round-trip time that the node is configured for. One gossip interval is added per hop, to allow for
+//! retransmitting a lost datagram. Most networks are much faster, so a message that lags behind the prediction
+//! indicates heavy loss or slow nodes.
 
 use std::time::Duration;
 

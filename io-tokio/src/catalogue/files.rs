@@ -1,4 +1,4 @@
-//! A catalogue of the files below a directory.
+//! A search catalogue that lets other nodes find the names of the files below a directory.
 
 use std::fs;
 use std::io;

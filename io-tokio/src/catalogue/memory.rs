@@ -1,4 +1,4 @@
-//! A catalogue of titles in memory.
+//! A search catalogue in memory. It holds *titles*, the strings that other nodes can find by a search.
 
 use std::io::{self, BufRead};
 

@@ -1,4 +1,5 @@
-//! Lists the files below a directory.
+//! Scans a directory for the `Files` search catalogue. The path of each file becomes a *title*, a string that
+//! other nodes can find by a search.
 
 use std::ffi::OsStr;
 use std::fs::{self, DirEntry, ReadDir};

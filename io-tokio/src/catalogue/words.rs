@@ -1,4 +1,5 @@
-//! Which titles match a query.
+//! Decides whether a search query matches a *title*, a string that this node offers to searches. Both
+//! built-in catalogues use this rule.
 
 use unicase::UniCase;
 use unicode_normalization::UnicodeNormalization;

@@ -212,8 +212,9 @@ impl ClusterBuilder {
 
     /// Sets [`Config::max_datagram`].
     ///
-    /// If neither this call nor the `Config` changes that limit, the node uses the [transport's
-    /// default](Transport::default_max_datagram), up to a hundredth of its `memory_limit`.
+    /// If neither this call nor the `Config` changes that limit, the node uses the
+    /// [transport's default](Transport::default_max_datagram). That default is capped at a hundredth of the node's
+    /// `memory_limit`.
     pub fn max_datagram(self, bytes: usize) -> Self {
         Self { max_datagram: Some(bytes), ..self }
     }
@@ -316,8 +317,10 @@ impl ClusterBuilder {
         Self { wants_thread: true, ..self }
     }
 
-    /// [Hosts](super::hosting) a protocol, which starts in this state; see [`Cluster::protocol`]. Its neighbours are the
-    /// live members that host one with the same name and version. Change the version whenever its messages change.
+    /// [Hosts](super::hosting) a protocol, with `protocol` as its initial state; see [`Cluster::protocol`].
+    ///
+    /// The protocol's neighbours are the live members that host a protocol with the same name and version. Change the
+    /// version whenever the protocol's messages change.
     ///
     /// [`join`](Self::join) then also waits until the protocol has started with its first neighbours.
     pub fn protocol<X>(self, name: &str, version: u32, protocol: X) -> Self
@@ -389,9 +392,10 @@ impl ClusterBuilder {
         Ok(self.runtime().await?.run(Box::pin(locating)).await?.1)
     }
 
-    /// Starts the node, and waits until it has the member list and is on the lists of the others. A
-    /// [client](Config::client) adopts the `max_datagram` of the cluster, and without [`bind`](Self::bind) tries both IPv4
-    /// and IPv6.
+    /// Starts the node, and waits until it has the member list and the other members list this node.
+    ///
+    /// A [client](Config::client) adopts the `max_datagram` of the cluster. Unless [`bind`](Self::bind) was called, a
+    /// client also tries both IPv4 and IPv6.
     ///
     /// # Errors
     /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
@@ -566,8 +570,8 @@ impl ClusterBuilder {
         };
         if resolves_first || given.is_some_and(needs_seeds) {
             let found = resolver.find_any(given, self.effective_timeout()).await;
-            // Without `resolves_first`, `choose` gives a better error, which lists the host's
-            // addresses.
+            // Without `resolves_first`, ignore a failed lookup. If the node then cannot pick an address, `choose` gives
+            // a better error, which lists the host's addresses.
             if let (Err((name, error)), true) = (found, resolves_first) {
                 return Err(JoinError::Resolve(name, error));
             }

@@ -1,4 +1,5 @@
-//! Follows the state of the node's own TLS certificate.
+//! Monitors the node's own TLS certificate, because the node's readiness depends on a valid
+//! certificate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// missing revocation lists.
 pub(super) fn watch(shared: &Arc<Shared>) {
     let Security::Tls(tls) = shared.security.clone() else { return };
-    // The node's readiness can be read before the task first runs.
+    // Report once right now, because the application may check the node's readiness before the task
+    // first runs.
     report(shared, &tls.status());
     let node = Arc::clone(shared);
     tokio::spawn(async move {

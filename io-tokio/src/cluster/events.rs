@@ -1,4 +1,4 @@
-//! Streams of events, each with a queue of its own.
+//! The streams through which an application receives a node's events, such as messages and membership changes.
 
 use std::sync::Arc;
 use std::task::{Poll, Waker};

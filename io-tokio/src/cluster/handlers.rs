@@ -1,4 +1,5 @@
-//! The application's handlers of queries and of shards.
+//! The application callbacks that a node stores: handlers, which answer queries from members, and
+//! workers, which serve shards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -64,7 +64,7 @@ pub struct ProtocolHandle<X> {
 #[must_use = "a stream does nothing unless it is read"]
 pub struct Notices<T> {
     shared: Arc<Shared>,
-    /// The name of the protocol, and the number of the stream.
+    /// Identifies this stream among the node's waiting streams: the protocol's name, and a unique number.
     key: (Arc<str>, u64),
     poll: fn(&mut Endpoint, &str) -> Result<Option<T>, ProtocolError>,
 }

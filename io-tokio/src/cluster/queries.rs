@@ -154,7 +154,8 @@ impl Responding {
     where
         F: Future<Output = Result<Bytes, HandlerError>> + Send + 'static,
     {
-        // The former handler ends up in this variable, which is dropped after the lock.
+        // The swap below leaves the former handler in this variable. It is declared before `state`, so it is dropped
+        // after the lock is released. Dropping a handler under the lock could deadlock.
         let mut handler = boxed(handler);
         let mut state = self.shared.lock();
         match state.handlers.get_mut(&self.name) {

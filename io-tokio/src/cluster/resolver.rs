@@ -77,7 +77,7 @@ impl Resolver {
         Err((text, error.unwrap_or_else(|| io::ErrorKind::TimedOut.into())))
     }
 
-    /// Makes these the seeds of the node, and keeps their addresses current.
+    /// Installs this resolver's seeds in the node, and keeps their addresses current.
     pub(super) fn follow(mut self, shared: &Arc<Shared>) {
         let (node, bind) = (Arc::clone(shared), Some(shared.local_address));
         shared.update(|state, now| {

@@ -1,4 +1,8 @@
-//! Broadcasts and confirmed sends that wait for capacity.
+//! Implements `Cluster::broadcast` and `Cluster::send`. Both send a message to all members, and wait while there is
+//! backpressure. `send` also collects acknowledgements.
+//!
+//! A *requirement* says which members must acknowledge a message. The node tracks a limited number of such
+//! confirmations at a time, and each takes one *slot*.
 
 use std::mem;
 use std::ops::RangeInclusive;
@@ -42,9 +46,11 @@ impl Cluster {
     /// Broadcasts a message with delivery confirmation. By default, [all](Recipients::all) members must acknowledge it
     /// within ten seconds.
     ///
-    /// An error means that the message was not sent. An outcome, even a timeout, does not stop the
-    /// message from spreading. Up to 1,000 confirmations are in progress at a time; further calls
-    /// wait. Messages with other requirements can then still use a reserve.
+    /// An error means that the message was not sent. An outcome, even a timeout, does not stop the message from
+    /// spreading.
+    ///
+    /// Up to 1,000 confirmations are in progress at a time; further calls wait. The node reserves some extra capacity,
+    /// so that a backlog of messages with one requirement does not block messages with a different requirement.
     pub fn send(&self, payload: impl Into<Bytes>) -> ConfirmedSend {
         let (cluster, payload) = (self.clone(), payload.into());
         ConfirmedSend { cluster, payload, requirement: Requirement::default() }
@@ -86,7 +92,8 @@ impl Cluster {
         let has_slot = |state: &State| has_confirmation_slot(&state.endpoint, requirement);
         loop {
             self.shared.wait(|state, _| has_slot(state).then_some(())).await;
-            // A message from another queue may take the slot before this message has its turn.
+            // Check for a slot again: while this message waits behind earlier senders, a message with another
+            // requirement may take the free slot.
             let sending =
                 self.in_turn(|state, now| has_slot(state).then(|| attempt(state, now)).transpose());
             if let Some(sent) = sending.await? {

@@ -1,4 +1,5 @@
-//! What the handles of a node share with its task.
+//! The state that a node's handles, such as `Cluster`, share with the task that runs its event loop. The main part
+//! is the `Endpoint`, the node's sans-IO state machine.
 //!
 //! As in quinn, a handle calls the endpoint directly under a lock instead of using a channel. Reads
 //! therefore need no `await`, and dropping a future never leaves a request queued.
@@ -49,8 +50,8 @@ pub(crate) struct Shared {
     /// The connection counters, if the node runs over TCP.
     pub(super) monitor: Option<Arc<Monitor>>,
     pub(super) security: Security,
-    /// The rule and the bind address from which the advertised address was chosen. `None` if that
-    /// address is fixed.
+    /// The `advertise` setting and the bind address, kept to choose a new advertised address if the host loses the
+    /// current one. `None` if the advertised address is fixed.
     pub(super) choice: Option<(Advertise, SocketAddr)>,
     pub(crate) network: Network,
     /// The simulated process, if the node runs on an in-memory network.
@@ -148,7 +149,8 @@ impl Shared {
         lock(&self.state)
     }
 
-    /// Lets the application read the endpoint. If it calls the node meanwhile, that panics instead of deadlocking.
+    /// Runs the application's closure `read` under the node's lock. If `read` calls back into the node, that call
+    /// panics instead of deadlocking.
     pub(super) fn lend<T>(&self, read: impl FnOnce(&Endpoint) -> T) -> T {
         struct Restore(*const Shared);
 
@@ -183,8 +185,8 @@ impl Shared {
         result
     }
 
-    /// Repeats `attempt` after each turn of the task until it returns a result. It must return one
-    /// if the endpoint is closed, since no further turn follows.
+    /// Repeats `attempt` after each turn of the task until it returns a result. `attempt` must return a result if
+    /// the endpoint is closed, since no further turn follows.
     pub(crate) async fn wait<T>(
         &self,
         mut attempt: impl FnMut(&mut State, Duration) -> Option<T>,

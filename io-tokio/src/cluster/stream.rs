@@ -1,4 +1,5 @@
-//! What the streams of a node have in common.
+//! A macro with the boilerplate that a node's public streams share, such as `Events` and
+//! `Subscription`.
 
 /// Implements `Stream`, `Debug` and `next` for a type that has a field `shared` and a method
 /// `pop(&Waker) -> Poll<Option<Item>>`. The generated docs call an item `$noun`. The optional last

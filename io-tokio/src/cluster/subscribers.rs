@@ -1,7 +1,8 @@
-//! A queue for each stream of events.
+//! Distributes a node's events to the application's `Events` streams. Each stream has a queue and a [`Role`].
 //!
-//! Observers can be many, so they share one log, in which each has a position. An observer's own
-//! queue only reports the events that left the log before the observer had read them.
+//! An *observer* is a stream that gets all events without backpressure. There can be many observers, so they
+//! read from one shared log, each at its own position. When that log overflows, its oldest events are
+//! dropped. An observer's own queue holds only the reports of the dropped events that it has missed.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,7 +15,8 @@ use tokio::sync::Notify;
 /// messages that a node can receive when it joins.
 const OBSERVED: usize = 16 << 20;
 
-/// The node's task is woken each time a backlog shrinks by this many bytes.
+/// The node's task is woken each time a stream's queue shrinks by this many bytes, so that the task can relax
+/// the backpressure.
 const STEP: usize = 1 << 18;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -128,7 +130,7 @@ impl Subscribers {
             && let Some((number, oldest)) = self.log.pop()
         {
             for observer in self.all.values_mut().filter(|it| it.position == Some(number)) {
-                // A queue without capacity turns the event into a report of its loss.
+                // Pushing with a limit of 0 discards the event, and queues a report of its loss instead.
                 observer.queue.push(oldest.clone(), 0);
                 observer.position = Some(number + 1);
             }

@@ -44,7 +44,8 @@ use super::{Cluster, Member, ServiceError};
 pub struct Subscription {
     shared: Arc<Shared>,
     id: SubscriptionId,
-    /// The rest of a batch, which is read without the node's lock.
+    /// The unread messages of the latest batch. The stream takes a whole batch from the node at once, so that it can
+    /// yield these messages without the node's lock.
     batch: Option<Deliveries<Member>>,
     /// The value of `Shared::latest_turn` at this stream's last progress report. That value is a
     /// timestamp, which the node's event loop updates. The stream reports again only after it has
@@ -63,10 +64,12 @@ impl Cluster {
     /// exception is messages from members that [do not know](Subscription::unaware) the
     /// subscription yet.
     ///
-    /// Publishers of matching topics wait while 1 MiB is unread. If nothing is read for the stall
-    /// timeout, they stop waiting. Messages beyond 32 MiB are then dropped and reported as missed.
-    /// If other subscribers keep up, the [lag allowance](super::Config::lag_allowance) delays the
-    /// wait. All subscriptions of the node share one [capacity](super::Config::subscription_capacity).
+    /// Publishers of matching topics wait while 1 MiB is unread. If other subscribers keep up, a publisher first lets
+    /// this subscriber fall behind by the [lag allowance](super::Config::lag_allowance).
+    ///
+    /// If nothing is read for the stall timeout, the publishers stop waiting. Messages beyond 32 MiB are then dropped
+    /// and reported as missed. All subscriptions of the node share one
+    /// [capacity](super::Config::subscription_capacity).
     ///
     /// # Errors
     /// If the pattern is invalid, or the node has too many subscriptions, has no member list or has left.
@@ -107,8 +110,11 @@ impl Subscription {
         self.shared.lock().endpoint.report_subscription_progress(self.id);
     }
 
-    /// Returns a function that sets whether the subscription's reader is reachable. An unattended
-    /// subscription still queues messages, but has no part in confirming them. For the agent.
+    /// Returns a function that sets whether the subscription's reader is reachable. The agent uses this for its HTTP
+    /// clients.
+    ///
+    /// While the reader is unreachable, the subscription still queues messages, but does not confirm them to their
+    /// publishers.
     #[doc(hidden)]
     pub fn attendance(&self) -> impl Fn(bool) + Send + use<> {
         let (shared, id) = (Arc::clone(&self.shared), self.id);

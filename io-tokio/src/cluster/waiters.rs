@@ -1,4 +1,7 @@
-//! The calls and streams that wait for the endpoint.
+//! Tracks the application's futures and streams that wait for a result from the `Endpoint`, the
+//! node's sans-IO state machine.
+//!
+//! The node's event loop uses this table to deliver results and to wake the waiters.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -32,7 +35,8 @@ pub(super) fn unreported() -> Outcome<SocketPeer> {
 pub(super) struct Waiters {
     /// The confirmed messages by their sequence numbers.
     messages: BTreeMap<u64, Reporter>,
-    /// The FIFO queue in which confirmed messages wait for a slot, for each requirement.
+    /// One fair lock per delivery requirement, used as a FIFO queue. Senders queue here while the
+    /// node has too many confirmations in progress.
     senders: Vec<(Requirement, Arc<Mutex<()>>)>,
     pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
     pub(super) watches: Streams<WatchId>,
@@ -50,7 +54,8 @@ pub(super) struct Waiters {
     /// The streams of notices, by protocol name and stream number.
     pub(super) notices: Streams<(Arc<str>, u64)>,
     pub(super) answers: Streams<(Arc<str>, CallId)>,
-    /// The queue of the calls to each protocol.
+    /// One fair lock per hosted protocol, by name. Callers queue at this lock until the protocol
+    /// has capacity.
     pub(super) turns: BTreeMap<String, Arc<Mutex<()>>>,
     pub(super) shard_calls: Calls<CallId, Result<Bytes, CallError>>,
     /// The watches of placements, by stream number.

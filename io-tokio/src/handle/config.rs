@@ -1,4 +1,4 @@
-//! The settings of the driver.
+//! The settings of the low-level driver, which runs a single protocol on a socket, without a `Cluster`.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! The queue of notices to the application, and what happens when the application is slow.
+//! The low-level driver's queue of *notices*, the outputs of a protocol to its application. If the
+//! application reads too slowly, the queue reacts in three stages:
 //!
 //! 1. While the queue is more than half full, the node stops reading its socket for up to
 //!    [`LONGEST_WAIT`]. It then reads all waiting datagrams, since they may include a ping. It does
@@ -124,7 +125,8 @@ impl<N> NoticeQueue<N> {
         self.overflow.is_some()
     }
 
-    /// The driver's counters, with the notices as the application sees them.
+    /// Corrects the driver's counts of notices, so that they include the notices that this queue
+    /// has dropped.
     pub(super) fn count(&self, mut counters: Counters) -> Counters {
         counters.work.missed += self.missed;
         counters.work.notices = self.queued + counters.work.missed;

@@ -197,7 +197,7 @@ impl<X: Protocol<SocketPeer>> Confirmations<X> {
         Self { filter: OnceLock::new(), table: Arc::default() }
     }
 
-    /// Takes the notice if it is about a message of [`Handle::send`].
+    /// If the notice is about a message of [`Handle::send`], consumes it and returns `true`.
     pub(super) fn take(&self, notice: &X::Notice) -> bool {
         let notice = self.filter.get().and_then(|filter| filter(notice));
         notice.is_some_and(|notice| lock(&self.table).take(notice))
@@ -205,7 +205,8 @@ impl<X: Protocol<SocketPeer>> Confirmations<X> {
 }
 
 impl<X: ConfirmDelivery> Confirmations<X> {
-    /// Allocates a slot for another message; `None` if the driver has stopped.
+    /// Registers a new send. Returns its ticket and a receiver for the state machine's answer, or `None` if the driver
+    /// has stopped.
     fn follow(this: &Weak<Self>) -> Option<(Ticket, oneshot::Receiver<Taken>)> {
         let this = this.upgrade()?;
         this.filter.get_or_init(|| X::of_prover);

@@ -1,4 +1,7 @@
-//! The task of a node: it connects a [`Driver`] to the socket, the clock and the channels of the handle.
+//! The event loop behind a low-level `Handle`. It connects the sans-IO [`Driver`] to the socket, the clock and
+//! the channels of the handle.
+//!
+//! The application sends *requests* to the protocol's state machine, and receives *notices* from it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -168,7 +171,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         true
     }
 
-    /// A request to leave waits until the messages before it are acknowledged.
+    /// Whether `request` must be held back. A request to leave is held until all earlier messages are
+    /// acknowledged, or `FLUSH_TIMEOUT` has passed.
     fn waits_for_flush(&mut self, request: &X::Request) -> bool {
         if !X::is_leave(request) || self.is_flushed() {
             return false;

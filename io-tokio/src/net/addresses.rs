@@ -1,4 +1,5 @@
-//! Validates seeds and advertised addresses against the bind address.
+//! Checks that a node's bind address is compatible with its advertised address, and with its
+//! *seeds*, the addresses through which it joins.
 
 use std::net::{IpAddr, SocketAddr, SocketAddrV6, UdpSocket};
 

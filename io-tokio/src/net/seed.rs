@@ -1,4 +1,4 @@
-//! Parses seed addresses.
+//! Parses *seeds*, the addresses or host names through which a node joins its cluster.
 
 use std::fmt::{self, Display};
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};

@@ -158,7 +158,8 @@ impl Udp {
             socket.try_io(Interest::WRITABLE, || self.state.try_send(socket.into(), &transmit))
         };
         match self.source.filter(|source| source.is_ipv4() == to.is_ipv4()) {
-            // The host may have lost the address, or have no route from it.
+            // On failure, let the system choose the source address. The host may have lost `source`, or
+            // have no route from it.
             Some(source) => send(Some(source)).or_else(|_| send(None)),
             None => send(None),
         }

@@ -1,4 +1,8 @@
-//! The data directory: a [redb] file for the map, one for durable protocols if there are any, and a lock.
+//! The data directory, in which a node keeps its state across restarts.
+//!
+//! The directory has a lock file, and a [redb] file for the replicated map. If the application has added
+//! protocols with durable state, they share a second redb file. The node hands over its changes in
+//! batches, called *commits*.
 //!
 //! While the node runs, its memory is the authority. If a commit finds its file lost or damaged,
 //! the whole file is rewritten from memory before the commit counts as stored.
@@ -245,7 +249,8 @@ impl Writer {
             let commit = timeout(CHECK_INTERVAL, next).await.unwrap_or_default();
             let is_check = commit.is_none();
             if is_check && had_failed {
-                // The endpoint repeats the failed commit.
+                // Skip the periodic check. The endpoint will retry the failed commit, which tests the
+                // file anyway.
                 continue;
             }
             let result = self.store(shared, commit, is_last).await;

@@ -1,4 +1,8 @@
-//! Decides which pool of slots a request needs.
+//! Classifies the requests on the control socket for admission control.
+//!
+//! The server limits concurrent requests with several pools of *slots*, so that slow requests of
+//! one kind cannot starve other kinds. The `Kind` of a request selects its pool; see
+//! `service/slots.rs`.
 
 use std::mem::discriminant;
 
@@ -6,7 +10,7 @@ use crate::agent::protocol::confirmation::Confirmation;
 use crate::agent::protocol::request::Request;
 use crate::agent::service::slots::{Class, Kind, Operation};
 
-/// `bytes` is the length of the request's line.
+/// Classifies a request. `bytes` is the length of the request's JSON line.
 pub(super) fn kind(request: &Request, bytes: usize) -> Kind {
     use Request::*;
     let (class, name, selection) = match request {

@@ -1,5 +1,6 @@
-//! A job is one run of a handler: the input and variables of the program, and the destination of
-//! its result.
+//! A *job* is one run of a *handler*, a program that the agent starts for an event such as a query.
+//!
+//! The job holds the program's input, its environment variables, and the destination of its result.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Listens for the events of a handler's trigger, and turns them into jobs.
+//! Listens for the events that trigger a handler program: queries, topic messages, changed keys or
+//! membership changes. Turns each event into a *job*, which describes one run of the program.
 
 use std::iter;
 use std::net::SocketAddr;

@@ -1,4 +1,8 @@
-//! Decides from the head of a request which pool of slots the request needs.
+//! Classifies HTTP requests for admission control, before their bodies are read.
+//!
+//! The server limits concurrent requests with several pools of *slots*, so that slow requests of
+//! one kind cannot starve other kinds. The `Kind` of a request selects its pool; see
+//! `service/slots.rs`.
 
 use hyper::http::request::Parts;
 
@@ -6,13 +10,14 @@ use super::guard::Access;
 use super::routes::Route;
 use crate::agent::service::slots::{Class, Kind, Operation};
 
-/// The parameters that decide for which members a request waits.
+/// The URL parameters that select the members whose answers a request waits for.
 const RECIPIENTS: [&str; 7] = ["all", "at_least", "member", "processed", "share", "stored", "tag"];
 
-/// The parameters of a change that do not ask for a confirmation.
+/// The URL parameters that do not make a request wait for confirmation by other members.
 const UNCONFIRMED: [&str; 4] = ["ephemeral", "error", "skip_lagging", "ttl_ms"];
 
-/// `name` is the rest of the path after the route. `length` is the body's length, if it is known.
+/// Classifies a request. `name` is the rest of the path after the route. `length` is the body's
+/// length, if it is known.
 pub(super) fn kind(route: Route, name: &str, head: &Parts, length: Option<u64>) -> Kind {
     use Route::*;
     let (class, name) = match route {

@@ -1,8 +1,9 @@
 //! Notices when the host of a client vanishes without closing its connection.
 //!
 //! TCP retransmits for about a quarter of an hour before it gives up. `TCP_USER_TIMEOUT` could
-//! shorten that time, but it closes the connection, also when the client merely reads slowly. The
-//! server therefore asks the kernel for the state of the connection, and leaves the connection open.
+//! shorten that time, but it would also close the connection of a client that merely reads slowly.
+//! The server therefore asks the kernel for the state of the connection, and leaves the connection
+//! open.
 
 #[cfg(target_os = "linux")]
 mod silence;

@@ -1,4 +1,5 @@
-//! Events as JSON lines.
+//! Encodes a node's events, such as received messages and membership changes, as JSON lines for
+//! clients.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;

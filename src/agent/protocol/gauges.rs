@@ -1,4 +1,5 @@
-//! The request and the response for the statistics of a gauge.
+//! The JSON request and response for the cluster-wide statistics of a *gauge*, a named number that
+//! each member can set.
 
 use serde::{Deserialize, Serialize};
 

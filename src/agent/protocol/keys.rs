@@ -1,4 +1,5 @@
-//! The responses to key listing and key rotation.
+//! The JSON responses for listing and rotating the cluster's encryption keys, as `rumormill keys`
+//! does.
 
 use serde::{Deserialize, Serialize};
 

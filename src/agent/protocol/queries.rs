@@ -1,4 +1,5 @@
-//! The request and the responses of a query.
+//! The JSON request and responses of a *query*, which asks members to run a named handler and
+//! collects their replies.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! The requests of local clients.
+//! The JSON requests that local clients, such as the `rumormill` command, send over a node's
+//! control socket.
 
 use std::collections::BTreeMap;
 use std::fmt;

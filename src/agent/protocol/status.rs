@@ -1,4 +1,5 @@
-//! The status document of a node.
+//! The JSON status document of a node. `rumormill status`, the status page and the Prometheus
+//! metrics are derived from it.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;

@@ -1,4 +1,7 @@
-//! Whether the host of a streaming client is reachable.
+//! Tells a streaming response whether its client's host is still reachable.
+//!
+//! A host can vanish without closing its connection, and the stream must then stop confirming
+//! messages or accepting queries on its behalf.
 
 use std::future::pending;
 

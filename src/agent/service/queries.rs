@@ -1,4 +1,5 @@
-//! Queries and statistics for clients.
+//! Sends queries to the members, and collects the statistics of gauges, for clients of the control
+//! socket and of HTTP.
 
 use super::Service;
 use super::freshness::StaleRead;

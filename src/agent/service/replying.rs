@@ -1,7 +1,11 @@
-//! Matches the replies of clients to the open queries.
+//! Routes the replies of HTTP clients that act as query handlers.
 //!
-//! A query's id has the form `ISSUER-NUMBER`. The issuer stands for the node's address and epoch. A
-//! reply that reaches another node, or a restarted node, thus cannot answer the wrong query.
+//! Such a client receives each query with an id, and quotes that id in the request that carries its
+//! reply. The query is *open* while it awaits that reply.
+//!
+//! A query's id has the form `ISSUER-NUMBER`. `ISSUER` is a hash of the node's address and its
+//! epoch, which changes with each restart. A reply that reaches another node, or a restarted node,
+//! thus cannot answer the wrong query.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -68,7 +72,10 @@ impl Service {
     }
 }
 
-/// Another build may hash differently. An error then merely lacks the member's name.
+/// Hashes a node's identity into the first part of its query ids.
+///
+/// The hash need not be stable across builds. A node hashes other members only to name the right
+/// member in the error for a misdirected reply.
 fn issuer(node: SocketPeer) -> u64 {
     let mut hasher = DefaultHasher::new();
     node.hash(&mut hasher);

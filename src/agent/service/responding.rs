@@ -1,8 +1,9 @@
 //! Lets a client act as a query handler. The client receives queries on a stream, and sends each
 //! reply in a separate request.
 //!
-//! A new client can take a name over from another client. New queries then go to the new client.
-//! The former client's stream ends once its open queries are answered or have timed out.
+//! Each query name has one handler, but a new client can take the name over from another client.
+//! New queries then go to the new client. The former client's stream ends once its open queries are
+//! answered or have timed out.
 
 use std::collections::BTreeMap;
 use std::ops::Not;
@@ -62,7 +63,9 @@ pub(in crate::agent) struct Queries {
     responders: Arc<Mutex<Responders>>,
     name: String,
     stream: u64,
-    /// The handler and each open query hold a sender, so the queue closes after the last of them.
+    /// The lines to send to the client. The registered handler and each unanswered query hold a
+    /// sender. The channel therefore closes only once the handler is gone and all of its queries
+    /// have ended.
     queue: mpsc::Receiver<Line>,
     next: Option<Line>,
     has_ended: bool,

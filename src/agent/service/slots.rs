@@ -1,4 +1,5 @@
-//! The limits on the clients of a server.
+//! Admission control for the HTTP server and the control socket: limits their concurrent
+//! connections and requests.
 //!
 //! Each connection holds a slot from one of several pools. A new connection starts in the small
 //! pool of *arrivals*. A request that can take long moves its connection to another pool:
@@ -43,8 +44,11 @@ const HTTP_ARRIVALS: usize = 256;
 /// clients give up, so that they learn the reason.
 pub(in crate::agent) const QUEUE_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// How long an eager operation may go on after it was denied a slot. A request's body often arrives
-/// a little later than its head.
+/// How long an *eager* operation may go on after it was denied a slot.
+///
+/// An eager operation is a short request that starts without waiting for a slot, since it usually
+/// completes at once. This grace period lets it complete even if its body arrives a little later
+/// than its head.
 const EAGER_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The number of slots, per server, for connections that have sent their last response and wait for
@@ -235,8 +239,10 @@ impl Slot {
         Ok(())
     }
 
-    /// Ends an operation on a connection that stays open for further requests. The connection then
-    /// occupies neither a slot of a class, nor a slot from which a new client could evict it.
+    /// Ends an operation on a connection that stays open for further requests, and frees its permit
+    /// to run.
+    ///
+    /// The connection does not return to the pool of arrivals, where a new client could evict it.
     #[cfg(unix)]
     pub(in crate::agent) fn end_operation(&self) {
         if let Permit::Operation { running, .. } = &mut *lock(&self.permit) {

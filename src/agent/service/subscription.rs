@@ -1,4 +1,4 @@
-//! Subscriptions for clients.
+//! Streams the messages of a topic subscription to a client of the control socket or of HTTP.
 
 use std::iter;
 

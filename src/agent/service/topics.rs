@@ -1,4 +1,4 @@
-//! Publishes messages for clients.
+//! Publishes messages to topics for clients of the control socket and of HTTP.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Watches of the map for clients.
+//! Streams the changes of the replicated map to clients that watch a key prefix.
 //!
 //! Every `map::Watch` has its own list of changed keys, which every write updates under the node's
 //! lock. To keep writes cheap, all clients with the same prefix share one *feed*: a single

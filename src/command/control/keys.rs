@@ -1,4 +1,4 @@
-//! `rumormill keys`: the keys of the members.
+//! `rumormill keys`: lists or rotates the encryption keys of the cluster's members.
 
 mod rotate;
 

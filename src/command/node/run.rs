@@ -160,7 +160,8 @@ async fn serve(
         log_info(format_args!("serving {scheme}://{}", server.address()));
     }
 
-    // The log must subscribe before the printer, so that both get all events since the start.
+    // Start the log before the printer. The node buffers its earliest events: the log only copies
+    // that buffer, whereas the printer takes it away.
     let mut log = EventLog::start(&cluster, settings);
     let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
     let backlog = lines.take().unwrap_or_else(input::open);

@@ -1,4 +1,5 @@
-//! Formatting of delivery confirmations.
+//! Formats the result of a delivery confirmation for the user: how many members have acknowledged a
+//! message or a write, and which members have stayed silent.
 
 use std::fmt;
 

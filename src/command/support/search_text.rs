@@ -1,4 +1,5 @@
-//! Queries and results of searches.
+//! The defaults, the query validation and the result formatting that `rumormill search` shares with
+//! the `/find` command of `rumormill run`.
 
 use anyhow::{Result, bail};
 use rumormill::SocketPeer;

@@ -101,7 +101,8 @@ impl Report {
         matches!(self.verdict, Verdict::Identical { cut: true, .. })
     }
 
-    /// The difference, with the name of the machine.
+    /// Describes how the replay differs from the recording, prefixed with the state machine's name.
+    /// `None` if no difference was found.
     pub(crate) fn difference(&self) -> Option<String> {
         let Verdict::Differs { difference } = &self.verdict else { return None };
         Some(format!("{}: {difference}", self.machine))

@@ -1,4 +1,5 @@
-//! A call to a hosted protocol.
+//! Implements `ProtocolHandle::call`, which passes an operation to an application-defined protocol
+//! on this node, and waits for the answer.
 
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
@@ -86,7 +87,8 @@ impl<X: Callable<SocketPeer>> Open<X> {
 impl<X> Drop for Open<X> {
     fn drop(&mut self) {
         let name = &self.protocol.name;
-        // `update` wakes the task, since another call may be waiting for this call's slot.
+        // Abandoning this call may free capacity for a waiting call. Use `update`, so that the
+        // node's event loop runs and wakes that call.
         self.protocol.cluster.shared.update(|state, _| {
             state.endpoint.abandon_call(name, self.call);
             state.waiters.answers.remove((name.clone(), self.call))

@@ -1,4 +1,4 @@
-//! A watch of the map as a stream.
+//! The stream that `Map::watch` returns, which follows the changes of the replicated map.
 
 use std::sync::Arc;
 use std::task::{Poll, Waker};

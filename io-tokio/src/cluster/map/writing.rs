@@ -1,4 +1,5 @@
-//! Writes that wait for capacity, and for their confirmation.
+//! The futures that `Map::put` and `Map::delete` return. A write waits while there is backpressure, and can also
+//! wait until other members confirm it.
 
 use std::time::Duration;
 
@@ -26,8 +27,8 @@ pub struct PendingWrite {
 /// A write with a delivery requirement. Await it for the outcome, which means the same as for a
 /// [message](Cluster::send).
 ///
-/// A member counts once it has the write, or a version that replaces it. An error means that no replica has changed.
-/// After any outcome, the write still spreads.
+/// A member counts towards the requirement once it has the write, or a newer write to the same key. An error means
+/// that no replica has changed. After any outcome, the write still spreads.
 #[derive(Debug)]
 #[must_use = "nothing is written unless this is awaited"]
 pub struct ConfirmedWrite {

@@ -1,4 +1,5 @@
-//! Calls to shards.
+//! Implements `Placement::call`, which sends a request to the member that holds the state of a
+//! key's shard.
 
 use std::mem;
 use std::time::Duration;
@@ -34,8 +35,10 @@ impl Placement {
         PendingShardCall { placement, key, payload, timeout: TIMEOUT }
     }
 
-    /// Why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell: it knows no
-    /// participant, or something keeps its own shards from starting, such as `min_members`.
+    /// Why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell.
+    ///
+    /// Either the node knows no member that takes part in the placement, or a condition such as
+    /// `min_members` keeps the node from starting its own shards.
     #[must_use]
     pub fn problem(&self) -> Option<Problem> {
         self.cluster.shared.lock().endpoint.placement_problem(&self.name)

@@ -33,9 +33,9 @@ pub trait ShardState: Send + 'static {
     /// `merge` again.
     fn merge(&mut self, state: Bytes) -> impl Future<Output = Result<(), HandlerError>> + Send;
 
-    /// Runs in place of [`stop`](Self::stop) if the node leaves and no member takes the shard. The
-    /// state is lost unless this method stores it. Return the state as `stop` does, since a taker
-    /// may still appear. The default calls `stop`.
+    /// Runs in place of [`stop`](Self::stop) if the node leaves and no member takes the shard. The state is lost unless
+    /// this method stores it. Return the state as `stop` does, since a member may still take the shard afterwards. The
+    /// default calls `stop`.
     fn stop_as_last_holder(&mut self) -> impl Future<Output = Result<Bytes, HandlerError>> + Send {
         self.stop()
     }
@@ -80,7 +80,8 @@ impl Placement {
         let worker: Worker = Arc::new(move |job: Job| {
             let is_start = matches!(job.task, Task::Start(_));
             if is_start {
-                // A shard that returns gets a new slot, so that the ticks of its former state end.
+                // This node may have held the shard before, and the tick task from that time may still be running. Use
+                // a new slot, so that the old task ends instead of ticking the new state.
                 lock(&slots).remove(&job.shard);
             }
             let slot = Arc::clone(lock(&slots).entry(job.shard).or_default());

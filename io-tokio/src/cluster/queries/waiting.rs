@@ -1,4 +1,5 @@
-//! Waits until the node has sent a query or a call.
+//! Submits a query or a call, and waits until the node has sent it. If the node cannot send a query
+//! at once, it queues the query, and returns a *ticket* that identifies it in the queue.
 
 use std::mem;
 use std::time::Duration;
@@ -36,7 +37,8 @@ pub(super) async fn send<E: Clone + PartialEq + From<ServiceError>>(
             Submitted::Sent(id) => return Ok(id),
             Submitted::Queued(ticket) => Queued(shared, ticket),
         };
-        // However the wait ends, only the ticket tells whether the query was sent.
+        // Ignore whether the wait times out: the query may be sent just as it does. Redeeming the
+        // ticket afterwards tells for certain whether the query was sent.
         let dequeued = dequeued.expect("the query is queued");
         _ = shared.runtime.timeout(limit.saturating_sub(begun.elapsed()), dequeued).await;
         let sent = queued.redeem();

@@ -1,4 +1,5 @@
-//! Publications that wait for capacity, and for their confirmation.
+//! The futures that `Cluster::publish` returns. A publication waits while there is backpressure, and
+//! can also wait until the subscribers confirm it.
 
 use bytes::Bytes;
 use rumormill_core::SocketPeer;

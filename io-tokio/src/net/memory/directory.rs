@@ -10,7 +10,8 @@ use crate::system::lock;
 
 type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// The files of a directory, by name. The network keeps one clone, and a node holds the others.
+/// The files of a directory, by name. Clones share the files. The network always keeps one clone,
+/// so any further clone means that a node is using the directory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MemoryDirectory(Arc<Mutex<BTreeMap<&'static str, Records>>>);
 

@@ -61,8 +61,10 @@ impl Admitted {
     }
 }
 
-/// The index of the connection that a new one from `peer` replaces: the longest silent connection
-/// of that peer, or else the longest silent superseded connection of any peer.
+/// Chooses which connection to close for a new connection from `peer`, and returns its index.
+///
+/// Only superseded connections are candidates, and those of `peer` itself are preferred. Among the
+/// candidates, the connection that has been silent the longest is chosen.
 fn replaceable(entries: &[Arc<Entry>], peer: SocketAddr) -> Option<usize> {
     let mut has_newer = HashSet::from([peer]);
     let superseded = entries.iter().enumerate().rev().filter(|(_, it)| !has_newer.insert(it.peer));

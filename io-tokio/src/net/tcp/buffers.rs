@@ -32,7 +32,8 @@ pub(super) struct Pool(Mutex<Stock>);
 struct Stock {
     /// The unused buffers, the most recently used last.
     spare: Vec<Vec<u8>>,
-    /// How many of the first spare buffers have not been used since idle buffers were last freed.
+    /// The first `idle` buffers of `spare` have not been used since the last pass of
+    /// `free_idle_buffers`. The next pass frees them.
     idle: usize,
     in_use: usize,
 }
@@ -56,8 +57,10 @@ impl Pool {
         lock(&self.0).in_use >= SCARCE
     }
 
-    /// Runs for as long as the node. The pages of a buffer become resident as they are first
-    /// written, so buffers that were kept for ever would look like a slow leak.
+    /// Periodically frees the spare buffers that have not been needed. Never returns.
+    ///
+    /// A buffer's pages become resident only when they are first written. If buffers were kept for
+    /// ever, resident memory would creep up, and look like a slow leak.
     pub(super) async fn free_idle_buffers(self: Arc<Self>) {
         loop {
             sleep(IDLE).await;

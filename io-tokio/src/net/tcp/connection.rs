@@ -69,7 +69,8 @@ impl<'a> Connection<'a> {
         Secured { mut stream, revoked }: Secured,
         on_answer: impl FnOnce() -> T,
     ) -> io::Result<()> {
-        // The bytes of the TLS handshake are no answer to the preface.
+        // Forget the bytes received during the TLS handshake, so that they do not count as the
+        // peer's answer to our preface.
         reset(self.received);
         write_preface(&mut stream, Role::Dialler, self.context.advertised).await?;
         let (mut reader, writer) = split(stream);

@@ -118,7 +118,8 @@ impl Monitor {
     fn fail(&self, what: &str, error: &io::Error) {
         lock(&self.connections).failed += 1;
         match is_network_failure(error) {
-            // The failure detector reports the peer.
+            // Log only at debug level, since the failure detector already reports an unreachable
+            // peer.
             true => tracing::debug!(target: TARGET, "{what}: {error}"),
             false => self.warn(what, explain(error)),
         }

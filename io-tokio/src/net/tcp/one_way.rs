@@ -10,8 +10,11 @@ use tokio::time::{Instant, sleep};
 use super::Context;
 use super::format::is_client;
 
-/// A peer counts as unreachable after this many failed attempts with data from it in between. The
-/// start and the end of a partition can each cause one such attempt.
+/// A peer's port counts as unreachable after this many failed attempts to connect. An attempt counts
+/// only if the peer has sent data since the previous attempt, which shows that the peer is running.
+///
+/// Two attempts would not be enough: the start and the end of an ordinary partition can each cause
+/// one.
 const ATTEMPTS: u8 = 3;
 
 /// The failed attempts to connect to a peer since that peer last answered one.
@@ -34,7 +37,8 @@ impl Failures {
     }
 }
 
-/// Runs beside the connection to `peer`, and warns until some member connects to this node.
+/// Warns periodically that this node's port seems unreachable, as long as the node is connected to
+/// `peer` but no member is connected to the node. Runs alongside the outgoing connection to `peer`.
 pub(super) async fn expect_incoming(
     context: &Context,
     peer: SocketAddr,

@@ -48,7 +48,8 @@ impl Outbox {
     }
 
     /// Returns whether the datagram was queued. A full queue refuses even a short datagram that
-    /// would fit. Otherwise the node would conclude that the path has a small MTU.
+    /// would fit. If only long datagrams were dropped, the node would wrongly conclude that the
+    /// path has a small MTU.
     pub(super) fn push_bulk(&self, datagram: &[u8], pool: &Arc<Pool>) -> bool {
         self.push(datagram, |Queues { bulk, .. }| {
             if bulk.len() >= if pool.is_scarce() { MIN_BULK } else { BULK } {

@@ -1,4 +1,5 @@
-//! The receiving half of a socket, below TLS.
+//! Wrappers for the receiving half of a TCP socket, below the TLS layer. `Observed` records when
+//! bytes arrive, so that a stalled connection can be detected. `ReadAhead` buffers reads.
 
 use std::io;
 use std::pin::{Pin, pin};

@@ -1,8 +1,9 @@
 //! Writes the datagrams of an [`Outbox`] to a connection.
 //!
-//! A probe cannot overtake bytes that TLS or the kernel has accepted. On a slow connection, bulk
-//! data is therefore written in small portions, and urgent datagrams go ahead of each portion. A
-//! fast connection gets larger portions, which need fewer system calls.
+//! An urgent datagram, such as a probe of the failure detector, cannot overtake bytes that TLS or
+//! the kernel has accepted. On a slow connection, bulk data is therefore written in small portions,
+//! and urgent datagrams go ahead of each portion. A fast connection gets larger portions, which
+//! need fewer system calls.
 
 use std::io;
 use std::time::Duration;
@@ -14,7 +15,8 @@ use tokio::time::Instant;
 use super::format;
 use super::outbox::Outbox;
 
-/// Short datagrams may share a portion of this many bytes, however slow the connection is.
+/// The lower bound on a portion's size limit, in bytes. Even on a very slow connection, several
+/// short datagrams can thus share one write.
 const MIN_PORTION: usize = 4 << 10;
 
 /// The interval over which the speed of a connection is measured.
@@ -46,8 +48,9 @@ struct Portions {
 }
 
 impl Portions {
-    /// Removes the next portion from `bulk`. A portion has at least one datagram. It has more as
-    /// long as they fit into a quarter of what the connection has accepted in this interval.
+    /// Removes the next portion from `bulk`. A portion consists of whole datagrams, and has at
+    /// least one. Its size limit is a quarter of the bytes written in the current interval, but at
+    /// least `MIN_PORTION`.
     fn split_off<'a>(&mut self, bulk: &mut &'a [u8]) -> &'a [u8] {
         if self.since.elapsed() >= INTERVAL {
             (self.since, self.written) = (Instant::now(), 0);

@@ -46,7 +46,8 @@ pub struct Tls {
     turns: Turns,
 }
 
-/// Keeps [`Loaded`] out of the interface of a public type.
+/// A private wrapper that implements `Files`. Implementing that trait for the public `TlsConfig` would expose the
+/// private type [`Loaded`].
 #[derive(Clone, PartialEq, Debug)]
 struct Mutual(TlsConfig);
 
@@ -96,9 +97,11 @@ impl TlsConfig {
     /// file. The file needs one version 2 CRL for each root and intermediate CA. A CRL stays in
     /// force after its `nextUpdate` time.
     ///
-    /// Certificates from a CA without a CRL are refused. If a CA's CRL disappears from the file, a
-    /// reload keeps the earlier CRL. The [status](CertificateStatus::crl_warning) reports both cases.
-    /// An intermediate CA in the file of trusted CAs stays trusted without its issuer's CRL.
+    /// Certificates from a CA without a CRL are refused. If a CA's CRL disappears from the file, a reload keeps the
+    /// earlier CRL. The [status](CertificateStatus::crl_warning) reports both cases.
+    ///
+    /// There is one exception: an intermediate CA that is listed in the file of trusted CAs stays trusted even if its
+    /// issuer's CRL is missing.
     pub fn crl(self, path: impl Into<PathBuf>) -> Self {
         Self { crl: Some(path.into()), ..self }
     }
@@ -241,8 +244,8 @@ impl Files for Mutual {
         self.load_for(Identity::read(&self.0.certificate, &self.0.key)?, in_use)
     }
 
-    /// Applies new CAs and lists with the current certificate, so that a failed renewal does not
-    /// hold up a revocation.
+    /// Loads the new CAs and revocation lists, but keeps the node's current certificate. An invalid new certificate
+    /// thus does not delay the revocation of a peer.
     fn load_partly(&self, in_use: &Loaded) -> Option<Loaded> {
         self.load_for(in_use.identity.clone(), Some(in_use)).ok()
     }

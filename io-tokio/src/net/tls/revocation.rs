@@ -1,7 +1,8 @@
 //! The certificate revocation lists (CRLs) that are in force.
 //!
-//! A node with lists refuses the certificates from a CA without a list. A file that has lost one
-//! CA's list would therefore split the cluster, so a reload keeps that CA's earlier list.
+//! A node that checks for revocation needs one list per CA, and refuses all certificates from a CA
+//! whose list is missing. Accidentally dropping a list from the file would therefore split the
+//! cluster. To prevent that, a reload keeps that CA's earlier list.
 //!
 //! An intermediate CA in the CA file is a trust anchor, and stays trusted without its issuer's list.
 
@@ -55,8 +56,11 @@ impl RevocationLists {
         })
     }
 
-    /// A warning if the file at `path` lacks the list of a CA with one of these `subjects`.
-    /// `parents` has the subjects of the CAs that have issued the certificate of another trusted CA.
+    /// Returns a warning if the file at `path` lacks a required list.
+    ///
+    /// CAs are identified by their subject names. `subjects` names the CAs that need a list.
+    /// `parents` names the issuers of trusted intermediate CAs, for which the warning describes a
+    /// different effect.
     pub(super) fn warning(
         &self,
         path: &Path,

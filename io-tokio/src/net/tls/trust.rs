@@ -45,8 +45,11 @@ impl Trust {
         Ok(Self { anchors, certificates, crls, names: names.into() })
     }
 
-    /// Keeps the `earlier` revocation list of each CA that has none now, unless that CA was removed
-    /// from the trusted CAs. This covers intermediate CAs that only the peers' chains contain.
+    /// Carries over the `earlier` revocation lists that are missing from the new file. A list is
+    /// dropped only if its CA was removed from the trusted CAs.
+    ///
+    /// Keeping just the lists of trusted CAs would not be enough, since an intermediate CA may
+    /// appear only in the chains that peers present.
     pub(super) fn keep_missing_lists(&mut self, earlier: &Self) {
         let removed = earlier.anchors.iter().filter(|it| !self.anchors.contains(it));
         let removed: Vec<_> = removed.map(|it| &*it.subject).collect();

@@ -31,8 +31,9 @@ pub(super) trait Files: Clone + PartialEq + fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// Combines files that were loaded on their own with what a reload would keep of the version in
-    /// use. `None` takes `new` as it is.
+    /// Completes a replacement that was loaded independently of the version in use. Carries over
+    /// whatever a reload would keep, such as a revocation list that the new files lack. With
+    /// `None`, the replacement is used unchanged.
     fn merge(&self, _new: &Self::Loaded, _in_use: &Self::Loaded) -> Option<Self::Loaded> {
         None
     }
@@ -151,7 +152,7 @@ impl<F: Files> Version<F> {
     }
 }
 
-/// A version is replaced as a whole, so a panic leaves none half changed.
+/// A version is replaced as a whole, so a panic cannot leave it half changed.
 impl<F: Files> RefUnwindSafe for Watched<F> {}
 
 impl<F: Files> fmt::Debug for Watched<F> {

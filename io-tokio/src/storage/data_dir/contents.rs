@@ -1,4 +1,8 @@
-//! What a file of the data directory stores, and how its commits pass to and from the endpoint.
+//! Distinguishes the two files of the data directory: one for the replicated map, and one for the
+//! application's durable protocols.
+//!
+//! For each file, this module fetches the changes to store (a *commit*) from the node's `Endpoint`,
+//! and reports the result back.
 
 use std::fmt;
 use std::time::Duration;
@@ -54,8 +58,9 @@ impl Contents {
         match self {
             Self::Map => state.endpoint.commit_finished(now, result.map_err(|it| it as _)),
             Self::Protocols => {
-                // Discard any queued commit. One can be queued during a periodic file check, and
-                // the endpoint treats a failed check as a failure of that commit.
+                // The endpoint may have queued a commit while a periodic file check was running. If
+                // the check fails, the endpoint takes that as the failure of the queued commit, so
+                // the commit must be discarded.
                 state.protocol_commit = None;
                 state.endpoint.protocol_commit_finished(now, result.map_err(Failure::to_string));
             }

@@ -205,7 +205,8 @@ fn select_newest_commit(file: &(impl StorageBackend + Clone)) -> Result<(), redb
     } else if !header::hides_a_commit(&header::read(file)?) {
         return Ok(());
     }
-    // This verifies the primary slot, which may only seem older because it is damaged.
+    // First let redb verify the primary slot, by opening the file. Damage to that slot's
+    // transaction number could make it look older than it is.
     match builder().set_repair_callback(|it| it.abort()).create_with_backend(file.clone()) {
         Ok(_) | Err(DatabaseError::RepairAborted) => {}
         Err(error) => return Err(error.into()),

@@ -36,7 +36,8 @@ pub(super) fn hides_a_commit(header: &[u8]) -> bool {
     transaction(1 - primary) > transaction(primary)
 }
 
-/// Makes redb open the newest commit whose checksums are right, as it does after a commit with one phase.
+/// Clears the two-phase flag. redb then stops trusting the primary bit, and opens the newest commit whose
+/// checksums are valid.
 pub(super) fn distrust_the_primary(header: &mut [u8]) {
     header[FLAGS] &= !TWO_PHASE;
 }

@@ -1,4 +1,7 @@
-//! Where a new file is written: in the data directory, or at the target of a symbolic link there.
+//! Atomically replaces a file of the data directory.
+//!
+//! The new file is written under a temporary name, as a *draft*, and then renamed. Its location is
+//! either in the data directory, or at the target of a symbolic link there.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -59,7 +62,8 @@ impl Location {
         fs::rename(&self.draft, &self.file)?;
         if cfg!(unix) {
             for changed in self.directory().canonicalize()?.ancestors().take(2) {
-                // Skip a directory that cannot be opened. This node did not create it.
+                // Skip a directory that cannot be opened, such as a parent without read permission.
+                // This node can open every directory that it has created itself.
                 File::open(changed).map_or(Ok(()), |it| it.sync_all())?;
             }
         }

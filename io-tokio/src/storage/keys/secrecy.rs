@@ -30,8 +30,10 @@ pub enum NotSecret {
 /// Checks that other users cannot access a file that contains a secret.
 ///
 /// On Unix, group read permission is allowed if the process's user does not own the file, because
-/// systemd and Kubernetes provide secrets that way. Those files belong to root, so a process of
-/// root also accepts its own file with the read-only mode 0440.
+/// systemd and Kubernetes provide secrets that way.
+///
+/// Such files belong to root, so that exception would not help a process that runs as root. A root
+/// process therefore also accepts its own file if the mode is 0440.
 ///
 /// # Errors
 /// If the file is exposed, or is neither a regular file nor a pipe.

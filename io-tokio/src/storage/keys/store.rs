@@ -106,7 +106,7 @@ mod tests {
         let refused = store(&file, Some(Change::Install(ids[1])), &ring);
         assert_eq!(refused, [ids[0], ids[2]]);
         ring.install(&next).expect("there is room");
-        // The first change was not stored, such as on a full disk.
+        // Simulate that installing the key was never stored, as on a full disk.
         assert_eq!(store(&file, Some(Change::Activate(ids[1])), &ring), [ids[0], ids[2]]);
         ring.activate(ids[1]).expect("it is installed");
         assert_eq!(store(&file, Some(Change::Activate(ids[1])), &ring), [ids[1], ids[0], ids[2]]);

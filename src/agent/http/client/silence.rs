@@ -10,14 +10,16 @@ use tokio::time::sleep;
 use super::Client;
 use super::tcp_info::TcpInfo;
 
-/// How long a host may acknowledge nothing. A stream sends five keep-alives in this time.
+/// How long a client's host may send no TCP acknowledgement before it can count as unreachable. An
+/// idle event stream sends five keep-alives in this time, which a live host would acknowledge.
 const SILENCE: Duration = Duration::from_secs(20);
 
 /// The shortest interval between two checks of a connection.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checks the connection whenever its silence may have become too long, provided that a stream
-/// depends on the result.
+/// Keeps the client's reachability up to date. Sleeps until the host could have been silent for
+/// `SILENCE`, and then inspects the connection. Skips the inspection if no event stream is watching
+/// the result.
 pub(super) async fn monitor(
     client: &Client,
     inspect: impl Fn() -> io::Result<TcpInfo>,
@@ -34,8 +36,12 @@ pub(super) async fn monitor(
     }
 }
 
+/// A host is unreachable if it has been silent for `SILENCE`, and has left at least two
+/// retransmissions or window probes unanswered.
+///
 /// Silence alone proves nothing: while a client's receive window is zero, the kernel sends only
-/// probes, up to two minutes apart. A single probe may be lost, or still in flight.
+/// probes, up to two minutes apart. One unanswered probe is not enough either, since it may be lost
+/// or still in flight.
 fn is_reachable(info: TcpInfo) -> bool {
     info.since_acknowledgement < SILENCE || info.unanswered < 2
 }

@@ -27,7 +27,8 @@ const CLIENT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
 /// The buffer of a connection in bytes.
 const BUFFER: usize = 1 << 10;
 
-/// The number of operations that one lane can run at once.
+/// How many requests of one *lane* the server runs at once. A lane is a group of requests that wait
+/// for the same thing, such as the queries of one name.
 const LANE: usize = 132;
 
 async fn node() -> Result<Cluster> {

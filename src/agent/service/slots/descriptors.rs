@@ -1,4 +1,9 @@
-//! Divides the process's file descriptors among the node, streams and operations.
+//! Divides the process's file descriptors between the node's own connections and the clients of its
+//! servers.
+//!
+//! Each client connection takes one *slot* from a pool. There are separate pools for *arrivals*
+//! (new connections), *operations* (finite requests) and *streams* (requests that last until the
+//! client disconnects).
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -38,8 +43,11 @@ pub(super) fn server_descriptors() -> u64 {
     all.saturating_sub(CONNECTIONS.load(Relaxed)).max(all / 4)
 }
 
-/// The number of connections, per server, whose operations may run or queue. If the limit of open
-/// files is low, each server overbooks an eighth of it, since the other pools are rarely all full.
+/// The number of connections, per server, whose operations may run or queue.
+///
+/// Beyond `MIN_OPERATIONS`, the servers share the descriptors that the other pools leave over. If
+/// few are left, each server still gets an eighth of `descriptors`. This overbooks the descriptors,
+/// which is acceptable because the other pools are rarely all full.
 pub(super) fn operation_limit(descriptors: u64) -> usize {
     let spare = descriptors.saturating_sub(RESERVED + STREAMS + MORE_ARRIVALS);
     let share = (spare / SERVERS).max(descriptors / 8);

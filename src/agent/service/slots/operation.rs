@@ -1,4 +1,7 @@
-//! Describes a finite request, so that it competes for slots only with requests like itself.
+//! Classifies an *operation*, a finite request to the HTTP server or the control socket.
+//!
+//! A server limits its running operations with pools of *slots*. Each [`Class`] of operations has its
+//! own pool, so that stuck queries cannot block writes, for example.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -15,7 +18,8 @@ pub(in crate::agent) enum Class {
     Query,
     /// A client's reply to a query. A reply must not share a pool with the queries that wait for it.
     Reply,
-    /// A long request of any class but `Reply`. One pool for all of them bounds their memory.
+    /// A request larger than `SHORT`, unless it is a `Reply`. All such requests share one pool, which
+    /// bounds their total memory.
     Upload,
 }
 
@@ -53,7 +57,8 @@ impl Class {
         if self == Self::Upload { 48 } else { 128 }
     }
 
-    /// The number of further slots, of which each lane may take only its quota.
+    /// The number of slots in addition to the common slots. Each lane may take only a few of these,
+    /// so that one stuck lane cannot block its whole class.
     pub(super) fn reserved_slots(self) -> usize {
         if self == Self::Upload { 8 } else { 32 }
     }
@@ -80,10 +85,12 @@ impl Lane {
 }
 
 impl Operation {
-    /// Describes a request of `bytes` bytes. Requests of one class with equal `awaited` form a lane.
+    /// Describes a request of `bytes` bytes. `awaited` identifies what the request waits for, such as
+    /// a query's name and recipients. Requests of one class with equal `awaited` form a lane.
     ///
-    /// An *atomic* request takes effect only in the step in which it completes, as one unconfirmed
-    /// write does. Such a request can begin without a slot, because it can still be refused later.
+    /// An *atomic* request has no effect until the moment at which it completes. A single write
+    /// without confirmation is an example. Such a request can begin without a slot, because the
+    /// server can still cancel and refuse it at any time before that moment.
     pub(in crate::agent) fn new(
         class: Class,
         awaited: impl Hash,

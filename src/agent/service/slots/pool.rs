@@ -1,4 +1,7 @@
-//! A pool of permits that no single [`Lane`] can exhaust.
+//! A pool of permits that limits the concurrent requests of a server.
+//!
+//! A [`Lane`] is a group of requests that wait for the same thing, and so tend to get stuck
+//! together. No single lane can exhaust the pool.
 //!
 //! Most permits are *common*: any lane may take all of them, in the order of arrival. The other
 //! permits form a *reserve*, of which each lane may take only a small quota.

@@ -1,4 +1,5 @@
-//! The flags that state a delivery requirement, for messages and for writes.
+//! The flags that state a *delivery requirement*: which members must acknowledge a message or a
+//! write, and how long to wait for them.
 
 use std::num::NonZeroU32;
 use std::time::Duration;

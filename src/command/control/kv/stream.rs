@@ -86,7 +86,9 @@ impl Printer {
         loop {
             let is_mark =
                 matches!(change, Change::StartOfSnapshot | Change::Stale(_) | Change::Fresh);
-            // The text shows only the cause, so an event with a new reason could repeat a line.
+            // A `stale` event has a short `cause` and a detailed `reason`. Text output shows only
+            // the cause, so skip an event whose cause is unchanged: it would print the same line
+            // again.
             let is_repeated = self.form == Form::Changes
                 && matches!(&change, Change::Stale(it) if self.cause.as_ref() == Some(&it.cause));
             if !is_mark || (self.prints_marks && !is_repeated) {

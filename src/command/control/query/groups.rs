@@ -1,4 +1,4 @@
-//! The replies to a query as text, with equal ones grouped.
+//! Formats the replies for `rumormill query`. Equal replies are printed once, with the members that gave them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Statistics as a table.
+//! Formats the result of `rumormill stats` as a table.
 
 use std::array;
 

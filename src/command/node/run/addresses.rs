@@ -71,8 +71,10 @@ pub(super) fn announce_move(
 }
 
 /// Reads the settings again for the node that rejoins at a new address, since a reload or a key
-/// rotation may have changed them. An invalid file changes nothing. The node keeps its current
-/// tags, which `rumormill tag` may have set.
+/// rotation may have changed them.
+///
+/// If the settings are now invalid, the previous settings stay in use. In either case, the node
+/// keeps its current tags, which `rumormill tag` may have set.
 pub(super) fn settings_after_move(
     arguments: &Arguments,
     before: Settings,

@@ -152,7 +152,8 @@ impl EventLog {
             }
             Event::Left(_) => {
                 log_info(format_args!("left: {}; {remaining}", listed(events)));
-                // A node without seeds needs no others.
+                // Warn only if being alone makes the node unready. A node without seeds is a valid
+                // cluster of one.
                 if is_alone(NotReady::Joining) || is_alone(NotReady::Isolated) {
                     log_warn("all neighbours have left; the node keeps trying to join again");
                 }

@@ -1,4 +1,5 @@
-//! The standard input: each line is a command, or is broadcast.
+//! Handles the standard input of `rumormill run`. A line is either a command, such as `/find`, or a
+//! message to broadcast.
 
 use std::collections::VecDeque;
 use std::io::{self, IsTerminal};

@@ -20,8 +20,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Flushes and leaves the cluster. A second signal ends the wait for lagging subscribers.
 pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<(), Unconfirmed> {
     let mut leaving = pin!(cluster.drain_and_leave(FLUSH_TIMEOUT));
-    // Signals are ignored during the normal flush: a supervisor may send one to the process, and
-    // another to its process group.
+    // Ignore further signals during the normal flush. A supervisor may signal both the process and
+    // its process group, and that duplicate must not cut the flush short.
     let ignoring = async {
         loop {
             signals.shutdown_requested().await;

@@ -1,4 +1,5 @@
-//! The searches that `/find` starts.
+//! Runs the searches that a user starts by typing `/find` into `rumormill run`, and prints their
+//! results.
 
 use anyhow::{Result, ensure};
 use rumormill::cluster::{Cluster, Search};

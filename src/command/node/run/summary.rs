@@ -1,4 +1,4 @@
-//! What is printed after the node has stopped.
+//! Prints the final summary of `rumormill run`, after the node has stopped.
 
 use rumormill::cluster::{Cluster, Metrics, Unconfirmed};
 use rumormill::node::Counters;

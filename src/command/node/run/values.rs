@@ -1,4 +1,7 @@
-//! The value that a node contributes, and the aggregates of the cluster.
+//! Handles the `/value` command of `rumormill run`.
+//!
+//! Each node can contribute one number. This module sets that number, and prints the cluster-wide
+//! aggregates, such as the mean, when they change.
 
 use anyhow::{Result, anyhow};
 use rumormill::cluster::{Aggregate, Cluster, Config, Size};

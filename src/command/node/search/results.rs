@@ -1,4 +1,4 @@
-//! The results of a search.
+//! Collects and prints the results of `rumormill search`.
 
 use bytes::Bytes;
 use rumormill::SocketPeer;

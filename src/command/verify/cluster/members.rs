@@ -1,4 +1,5 @@
-//! The nodes of a cluster on loopback sockets.
+//! Starts, crashes and stops the nodes of `rumormill cluster`, which run on loopback sockets. A
+//! *period* is the interval at which these nodes probe and gossip.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Tables that show the health of a cluster in each period.
+//! Prints the health of the cluster for `rumormill cluster`, with one row per *period*, the
+//! interval at which nodes probe and gossip.
 
 use super::health::{Health, Summary};
 use crate::command::support::output::Output;

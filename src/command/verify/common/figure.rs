@@ -1,4 +1,5 @@
-//! Formatting of exact results.
+//! Formats the probabilities and expected values that the model checker computes. Each such
+//! *answer* is normally an exact fraction, or an interval that is certain to contain the value.
 
 use rumormill::models::exact::Answer;
 

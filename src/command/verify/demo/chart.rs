@@ -1,4 +1,5 @@
-//! How many nodes have the message after each period, beside what theory predicts.
+//! Draws the chart of `rumormill demo`: how many nodes have the message after each gossip period,
+//! beside what theory predicts.
 
 use rumormill::analysis::logistic::Logistic;
 use serde::Serialize;

@@ -1,4 +1,5 @@
-//! Which nodes delivered the message, when, and how often.
+//! Records which nodes of `rumormill demo` have delivered the gossiped message, when, and how
+//! often.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,5 @@
-//! Push gossip nodes on loopback sockets.
+//! Starts and stops the push gossip nodes of `rumormill demo`, on loopback sockets. Also collects their *notices*,
+//! the outputs of the protocol to its application.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

@@ -1,4 +1,5 @@
-//! How many datagrams the nodes exchanged.
+//! Summarises the network load of push gossip in `rumormill demo`: the datagrams that were sent,
+//! received, duplicated and lost.
 
 use rumormill::node::Finished;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! The parameters of all experiments, as flags.
+//! Generates the flags of `rumormill simulate` from the parameters of all its experiments.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
-//! Keeps the send queue of a Linux socket short, since a probe cannot overtake the bytes in it.
+//! Keeps the kernel's send queue of a TCP socket short, on Linux.
+//!
+//! A probe of the failure detector cannot overtake the bytes in that queue, so a long queue could
+//! make a live peer seem to have failed.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::pin::Pin;

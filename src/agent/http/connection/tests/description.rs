@@ -6,7 +6,8 @@ use super::*;
 use crate::agent::http::messages::is_broadcast_parameter;
 use crate::agent::http::routes::ROUTES;
 
-/// The parameters of each operation, by its method and its path up to the name.
+/// Reads the URL parameters of each operation from `openapi.json`. A key is the method and the path
+/// up to its first placeholder, such as `POST /publish/`.
 async fn operations(server: &Server) -> Result<BTreeMap<String, BTreeSet<String>>> {
     let (description, mut all) = (server.document("GET /openapi.json", "").await?, BTreeMap::new());
     for (path, methods) in description["paths"].as_object().ok_or("no paths")? {
@@ -37,7 +38,8 @@ async fn each_route_is_described() -> Result<()> {
     Ok(())
 }
 
-/// A route names its parameters when it refuses an unknown one.
+/// Sends an unknown parameter to each route. The error lists the parameters that the route accepts,
+/// and these must match the description.
 #[tokio::test(start_paused = true)]
 async fn each_parameter_is_described() -> Result<()> {
     let cluster = node().await?;

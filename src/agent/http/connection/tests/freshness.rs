@@ -1,4 +1,5 @@
-//! Tests of the marks and refusals of a node that is cut off.
+//! Tests that a node that is cut off from its cluster marks its HTTP answers as stale, or refuses
+//! to answer if the client prefers that.
 
 use super::participants::pair;
 use super::*;

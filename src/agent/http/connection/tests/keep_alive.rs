@@ -1,4 +1,4 @@
-//! Several requests on one connection.
+//! Tests of HTTP keep-alive: several requests on one connection.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What other clients see while one client has many requests in progress.
+//! Tests how the HTTP server treats other clients while one client has many requests in progress.
 
 use super::participants::pair;
 use super::*;

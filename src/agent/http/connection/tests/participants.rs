@@ -143,7 +143,7 @@ async fn open_queries_fail_at_once_with_their_client_or_its_token() -> Result<()
     for is_revoked in [false, true] {
         let (server, mut open) = (Server::new(&cluster, true)?, Vec::new());
         let queries = Stream::open(&server, "GET /respond/a", "responding").await?;
-        // More than the connection buffers.
+        // Send more data than the connection can buffer.
         for _ in 0..8 {
             open.push(cluster.query("a", vec![b'x'; LONGEST_HEAD]).await?);
         }

@@ -1,4 +1,5 @@
-//! Clients that are replaced, lose their hosts, or reach the wrong node.
+//! Tests of HTTP clients during a redeployment: a new client replaces an old one, a client's host
+//! vanishes, or a reply reaches the wrong node.
 
 use super::participants::{Stream, answer, pair};
 use super::*;

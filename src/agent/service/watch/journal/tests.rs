@@ -1,4 +1,5 @@
-//! Tests of the journal against a plain map.
+//! Tests the journal, the change log that the watchers of a key prefix share, against a plain map
+//! as its model.
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 

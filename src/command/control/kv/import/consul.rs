@@ -1,4 +1,5 @@
-//! The output of `consul kv export`. A folder is a key that ends with `/`, and is imported like any other.
+//! Parses the output of `consul kv export` for `rumormill kv import`. Consul represents a folder as a key
+//! that ends with `/`, which is imported like any other key.
 
 use anyhow::{Result, ensure};
 use rumormill::agent::protocol::map::Entry;

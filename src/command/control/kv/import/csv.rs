@@ -1,4 +1,4 @@
-//! CSV as in RFC 4180, and as spreadsheets save it.
+//! Parses CSV for `rumormill kv import`. Accepts RFC 4180, and the variants that spreadsheets save.
 
 use std::mem;
 

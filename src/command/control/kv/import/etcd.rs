@@ -1,4 +1,5 @@
-//! The output of `etcdctl get -w json`. Revisions are not imported.
+//! Parses the output of `etcdctl get -w json` for `rumormill kv import`. Revisions are not
+//! imported.
 
 use std::fmt;
 

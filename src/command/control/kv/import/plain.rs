@@ -1,4 +1,5 @@
-//! The formats with one entry in each line: `jsonl` and `plain`.
+//! Parses the two formats of `rumormill kv import` that have one entry per line: `jsonl` (JSON
+//! objects) and `plain` (`key=value`).
 
 use anyhow::{Result, anyhow};
 use rumormill::agent::protocol::map::import::{LineError, Resemblance, assignment, content, json};

@@ -1,4 +1,5 @@
-//! The tables `[[handler]]` of the settings file.
+//! Parses and validates the `[[handler]]` tables of the settings file. Each table names a program,
+//! and the events for which the agent runs it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

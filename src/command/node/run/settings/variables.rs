@@ -89,7 +89,8 @@ fn arguments(flag: &Arg, value: &OsStr) -> Result<Vec<OsString>> {
     let bare = OsString::from(format!("--{}", long(flag)));
     let with = |value: &OsStr| [&*bare, value].join(OsStr::new("="));
     if !matches!(flag.get_action(), ArgAction::Append) {
-        // An empty `RUMORMILL_KEY_FILE` must not turn encryption off.
+        // Reject an empty value instead of treating it as unset. Otherwise an accidentally empty
+        // `RUMORMILL_KEY_FILE` would turn encryption off.
         ensure!(!value.is_empty(), "it is empty; give it a value, or unset it");
         return Ok(vec![with(value)]);
     }

@@ -1,4 +1,5 @@
-//! The table of contents.
+//! Renders the table of contents of the HTML report of `rumormill check`. It has one row per
+//! *suite*, a small model-checked cluster with its properties.
 
 use maud::{Markup, html};
 use rumormill::suites::Report;

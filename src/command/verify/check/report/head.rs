@@ -1,4 +1,4 @@
-//! The header of the page: the verdict, failures and totals.
+//! Renders the header of the HTML report of `rumormill check`: the verdict, failures and totals.
 
 use std::env;
 use std::env::consts::{ARCH, OS};

@@ -1,4 +1,4 @@
-//! What the terms on the page mean.
+//! Renders the legend that explains the terms in the HTML report of `rumormill check`.
 
 use maud::{Markup, html};
 use rumormill::models::explore::PropertyKind;

@@ -1,4 +1,7 @@
-//! A counterexample or witness, step by step and as a sequence diagram.
+//! Renders one run of a model for the HTML report, step by step and as a sequence diagram.
+//!
+//! The run is either a counterexample to a property, or a *witness*, which shows that something can
+//! happen.
 
 use maud::{Markup, PreEscaped, html};
 use rumormill::suites::Evidence;

@@ -1,4 +1,4 @@
-//! Pages about suites with failures.
+//! Tests that the HTML report of `rumormill check` shows the failures of a model check.
 
 use roxmltree::{Document, Node, ParsingOptions};
 use rumormill::suites::{Suite, catalogue};
@@ -26,7 +26,8 @@ fn section(suite: &str, about: &str, completion: Completion) -> Section {
     Section { suite: suite.into(), about: about.into(), completion }
 }
 
-/// The page as a document. It is well-formed XML, except for the elements without an end.
+/// Renders and parses the page, and passes the document to `look`. Void elements such as `<meta>`
+/// are closed first, so that an XML parser accepts the page.
 fn parse(sections: &[Section], look: impl Fn(&Document<'_>)) {
     let text = page(sections, 1.0).into_string();
     let closed: String = text.split_inclusive('>').map(close).collect();

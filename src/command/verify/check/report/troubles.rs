@@ -1,4 +1,5 @@
-//! Descriptions of failures and incomplete results.
+//! Describes the failures and incomplete results of a model-checking suite, for the HTML report of
+//! `rumormill check`.
 
 use rumormill::suites::{BugReport, Evidence, PropertyReport, Report};
 
