@@ -1,6 +1,10 @@
 //! Directed graphs as adjacency lists, and their strongly connected components.
+//!
+//! The model checker uses them to find cycles among states and equations. The simulator uses them
+//! to measure overlays.
 
-/// Marks an unvisited vertex, or one whose component is complete.
+/// In `Search::order`, marks an unvisited vertex. In `Search::low`, also marks a vertex whose
+/// component is complete.
 const NONE: u32 = u32::MAX;
 
 /// A directed graph in compressed sparse row form. Vertices are numbered from 0.
@@ -31,9 +35,11 @@ impl AdjacencyList {
         (0..self.len() as u32).map(|from| self.of(from))
     }
 
-    /// The strongly connected components in reverse topological order, each as the list of its
-    /// members. Within a component, a member comes after its successors, except where they close a
-    /// cycle.
+    /// Finds the strongly connected components, in reverse topological order. List `i` of the
+    /// result holds the vertices of component `i`.
+    ///
+    /// Within a component, the vertices are in depth-first post-order. So a vertex comes after its
+    /// successors, unless the edge to the successor closes a cycle.
     ///
     /// R. Tarjan, "Depth-first search and linear graph algorithms" (1972), with an explicit stack
     /// instead of recursion.

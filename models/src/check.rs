@@ -133,9 +133,10 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// Adds a request for node number `node`, counted from 0. The request is made once, at an
-    /// arbitrary time while the node is running and [has room](Protocol::has_room). `stress`
-    /// rotates the node numbers depending on the seed, so the request goes to different nodes in
-    /// different runs.
+    /// arbitrary time while the node is running and [has room](Protocol::has_room) for it.
+    ///
+    /// `stress` rotates the node numbers depending on the seed, so the request goes to different
+    /// nodes in different runs.
     pub fn request(mut self, node: u8, request: X::Request) -> Self {
         self.requests.push((node, request));
         self
@@ -193,8 +194,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// For `explore` and `sample`: follows a run only while the state of each running node satisfies the
     /// predicate, such as "no term above 2". This makes a protocol with a growing counter finite.
     ///
-    /// Properties are not checked in any state outside the bound, not even the first. So make the
-    /// bound wider than the invariants: `count <= 2` cannot fail under the bound `count <= 2`.
+    /// Properties are checked only in states inside the bound. Even the state in which a run first
+    /// exceeds the bound is skipped. So make the bound wider than the invariants: the invariant
+    /// `count <= 2` cannot fail under the bound `count <= 2`.
     ///
     /// The summary names the bound. `explore` refuses liveness properties together with a bound.
     /// A panic of this predicate fails the check.
@@ -214,8 +216,11 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// The maximum number of crashes in a run, up to 2. A crashed node returns as a new peer, or
-    /// stays down. For `stress`, any number but 0 allows many crashes, and each node returns.
+    /// The maximum number of crashes in a run, up to 2. A crashed node either restarts under a new
+    /// peer identity, or stays down.
+    ///
+    /// `stress` treats this number as a switch. Any value above 0 allows many crashes, and every
+    /// crashed node restarts.
     pub fn restarts(mut self, at_most: u8) -> Self {
         self.hosting.restarts = at_most;
         self
@@ -251,7 +256,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// For `explore`: whether the failure detector can report a running peer as `Down`, or a
-    /// stopped peer as `Up`. Otherwise views only lag behind the truth.
+    /// stopped peer as `Up`. If false, the detector reports only real starts and crashes, though it
+    /// may report them late.
     pub fn false_suspicions(mut self, allowed: bool) -> Self {
         self.hosting.false_suspicions = allowed;
         self
@@ -283,7 +289,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// For `explore`: the maximum number of states, and the maximum memory. The exploration stops
-    /// at the first violated invariant, whatever `first_refutation` says.
+    /// at the first violated invariant, even if `Limits::first_refutation` is false.
     pub fn limits(mut self, limits: Limits) -> Self {
         self.limits = limits;
         self
@@ -336,7 +342,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         })
     }
 
-    /// The names of the properties whose kinds pass the filter, with `linearizable` as an invariant.
+    /// The names of the properties whose kinds pass the filter. If linearizability is checked, it
+    /// counts as a property of the kind `Always`.
     fn names(&self, filter: fn(PropertyKind) -> bool) -> impl Iterator<Item = &'static str> {
         let linearizable =
             self.calls.specification.iter().map(|_| (LINEARIZABLE, PropertyKind::Always));

@@ -1,4 +1,7 @@
-//! Properties of the running nodes, for any type of peer.
+//! Properties of a cluster, written as predicates over the states of its running nodes.
+//!
+//! The model checker and the stress test identify peers by different types. These properties are
+//! generic over the peer type, so both can check them.
 
 use std::sync::Arc;
 
@@ -27,7 +30,8 @@ use crate::world::{Application, Snapshot};
 pub struct ClusterProperty<P: Peer, X: Protocol<P>> {
     pub(crate) name: &'static str,
     pub(crate) kind: PropertyKind,
-    /// Whether the property is "eventually always", which strengthens the kind `AgainIfFair`.
+    /// Whether the predicate must eventually stay true ("eventually always"). Such a property has
+    /// the kind `AgainIfFair`, which on its own would let the predicate become false again.
     pub(crate) must_last: bool,
     pub(crate) holds: Predicate<P, X>,
 }

@@ -88,7 +88,8 @@ pub use self::{
     Topology as Known,
 };
 
-/// The length of a period in the experiments on overlays, in thousandths of a tick.
+/// The length of one protocol period in the experiments on overlays, in units of simulated time. A
+/// tick, the unit of the protocols' timers, has 1,000 such units.
 pub const OVERLAY_PERIOD: u64 = overlay::SPAN as u64;
 
 /// An experiment: a deterministic function from a random seed to an [`Outcome`].

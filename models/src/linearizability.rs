@@ -49,8 +49,8 @@ const MAX_ALIKE: usize = 1 << 10;
 pub struct Tester<S: SequentialSpec> {
     calls: Vec<Call<S>>,
     unanswered: Vec<usize>,
-    /// For each answer in order, the calls that were open when it came. The answered call is the
-    /// last of its list.
+    /// One list for each answer, in the order of the answers. The list holds the calls that were
+    /// open when the answer arrived, and ends with the answered call.
     answers: Vec<Vec<usize>>,
     /// The current linearization, as the list of its prefixes, beginning with the empty prefix.
     path: Vec<Prefix<S>>,
@@ -86,9 +86,11 @@ struct Call<S: SequentialSpec> {
 #[derive(Clone, PartialEq, Hash)]
 struct Prefix<S> {
     state: S,
-    /// The prefix contains the calls of the first `explained` answers.
+    /// The number of answers, counted from the start of the history, whose calls are all in this
+    /// prefix.
     explained: usize,
-    /// The other calls in the prefix, ascending. They are answered later, or not at all.
+    /// The calls in the prefix that `explained` does not cover, in ascending order. These calls are
+    /// answered later in the history, or never.
     ahead: Vec<usize>,
 }
 

@@ -1,4 +1,4 @@
-//! XML escaping.
+//! Escapes text for the SVG output of plots and sequence diagrams.
 
 /// The text with the special characters of XML escaped. Characters that XML cannot contain, such as most
 /// control characters, are replaced.

@@ -1,9 +1,12 @@
 //! A stress test of the whole node, in the manner of TigerBeetle's VOPR and FoundationDB's simulation.
 //!
-//! A seed [generates](Scenario::draw) settings, a workload and faults. The run drives real
-//! [`Endpoint`](rumormill_core::cluster::Endpoint)s, with bytes, handshakes and keys, in simulated
-//! time, and checks what they report against the ground truth. A failure is
-//! [shrunk](Scenario::shrink) to a few steps. [`hosted`] puts a protocol of your own under the same faults.
+//! A random seed [generates](Scenario::draw) a *scenario*: settings, a workload and faults. The
+//! test runs the scenario on real [`Endpoint`](rumormill_core::cluster::Endpoint)s in simulated
+//! time, including their encoding, handshakes and encryption. It checks what the endpoints report
+//! against what really happened.
+//!
+//! A failing scenario is [shrunk](Scenario::shrink) to a few steps. [`hosted`] puts a protocol of
+//! your own under the same faults.
 //!
 //! ```
 //! # mod rumormill { pub use rumormill_models as models; }
@@ -26,7 +29,7 @@ pub use coverage::Coverage;
 pub use scenario::Scenario;
 pub use violation::{Invariant, Violation};
 
-/// Items that only the command needs. They may change in any release.
+/// Items that only the `rumormill` command needs. They may change in any release.
 #[doc(hidden)]
 pub mod unstable {
     pub use super::generate::enumeration::Bound;

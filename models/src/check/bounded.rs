@@ -24,9 +24,12 @@ use crate::{ModelPeer, panic_message};
 const DEFAULT_IN_FLIGHT: usize = 2;
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
-    /// Returns what was covered, and a bit for each `sometimes` property that never held. If the
-    /// state-space reduction `lazy_views` turns out not to apply to the protocol, the search is
-    /// repeated without it.
+    /// Runs the bounded search. Returns its statistics, and a bit set of the `sometimes` properties
+    /// that never held.
+    ///
+    /// The option `lazy_views` saves states by not storing each node's list of live peers. That is
+    /// unsound if the protocol reacts to changes of the list, or depends on its order. The search
+    /// detects this, and is then repeated without the option.
     pub(super) fn explore_bounded(&self, hosting: Hosting) -> Result<(Bounded, u64), CheckError> {
         match self.explore_graph(hosting) {
             Err(CheckError::Explore(ExploreError::World(WorldError::OrderMatters { .. }))) => {
@@ -79,8 +82,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The properties of the check, followed by an extra one that records whether any message is
     /// ever sent.
     fn graph_properties(&self) -> Vec<HostedProperty<X>> {
-        // The graph includes states just outside the user's bounds. They must neither violate an
-        // invariant nor satisfy a `sometimes`.
+        // The user can bound the states of the nodes. A run stops at its first state outside the
+        // bounds, but that state is still in the graph. It must neither violate an invariant nor
+        // satisfy a `sometimes` property.
         let within_bounds =
             |property: HostedProperty<X>| {
                 let Some(is_outside) = self.out_of_bounds() else { return property };

@@ -1,5 +1,8 @@
 //! The calls that a check makes to a protocol, and the sequential specification against which their
 //! answers are checked.
+//!
+//! A *call* is a request whose caller waits for an answer. The protocol gives that answer in a
+//! *notice*, which is an output to its application.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -14,8 +17,8 @@ use crate::linearizability::{HistoryError, OpenCall, SequentialSpec, Tester};
 /// The name under which reports show the linearizability property.
 pub(crate) const LINEARIZABLE: &str = "the calls are linearizable";
 
-/// The calls of a check, with the types of [`Callable`] erased, so that code without that bound can
-/// use them.
+/// The calls of a check. The types of their operations and answers are erased, so that code can use
+/// the calls without requiring the protocol to implement [`Callable`].
 #[derive(Clone)]
 pub(crate) struct Calls<P: Peer, X: Protocol<P>> {
     /// The operation of each call, by the index of its request.

@@ -1,6 +1,6 @@
 //! Implements [`ClusterCheck::explore`]. Where possible, properties are decided for any number of
-//! messages in flight. The others are decided in the [bounded world](super::bounded), which limits
-//! that number.
+//! messages in flight. The remaining properties are decided in the [bounded world](super::bounded),
+//! which limits that number.
 
 use rumormill_core::Protocol;
 
@@ -66,8 +66,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             undecided => {
                 let (bounded, unwitnessed) = self.explore_bounded(hosting)?;
                 let gave_up = if let Unbounded::GaveUp(why) = undecided {
-                    // Walks can exceed the bound on the network. Their other errors, such as a
-                    // missed `sometimes`, prove nothing.
+                    // The bounded search misses bugs that need more messages in flight, but a
+                    // random walk may find them. Only a violation counts here. Other errors prove
+                    // nothing, since the walks may miss a `sometimes` property by chance.
                     if let Err(violation @ CheckError::Violated(_)) = self.sample(0..FALLBACK_WALKS)
                     {
                         return Err(violation);

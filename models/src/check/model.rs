@@ -69,8 +69,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         Ok(hosting.world(start, &self.requests, caller, self.out_of_bounds())?)
     }
 
-    /// Whether a running node has left one of the user's bounds; `None` without bounds.
-    /// A state in which a bound panics counts as inside, so that a property can report the panic.
+    /// Builds a predicate that tells whether a running node violates one of the user's bounds (see
+    /// `ClusterCheck::bound`). Returns `None` if the user has set no bounds.
+    ///
+    /// If a bound's predicate panics, the state counts as inside the bounds. The search then still
+    /// checks that state, and an invariant reports the panic.
     pub(super) fn out_of_bounds(&self) -> Option<Predicate<HostedNode<X>, Caller<X>>> {
         let bounds = Some(self.bounds.clone()).filter(|it| !it.is_empty())?;
         Some(Box::new(move |at| {
@@ -80,7 +83,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }))
     }
 
-    /// The built-in properties, then the user's, and then two for each bound.
+    /// All properties that the search checks. The built-in properties come first, and the user's
+    /// come next. The list ends with one invariant per bound, and then one `sometimes` property per
+    /// bound.
     pub(super) fn world_properties(&self) -> Vec<HostedProperty<X>> {
         let (requests, calls) = (self.requests.len() as u32, self.calls.operations.len());
         let histories = self.calls.specification.is_some().then(|| Histories::new(&self.calls));
@@ -97,7 +102,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }),
         ];
         let own = self.guarded_properties().map(|property| property.into_property(cluster));
-        // These invariants evaluate each bound where a panic is reported with its run.
+        // Each of these invariants calls a bound's predicate and ignores the result. If the
+        // predicate panics, the search reports the panic with the run that led to it.
         let no_panics = self.bounds.iter().cloned().map(|bound| {
             HostedProperty::<X>::new(bound.name, Always, move |at| {
                 for (_, state) in running(at) {
@@ -179,7 +185,8 @@ pub(super) fn misbehavior<X: Protocol<ModelPeer>>(at: &HostedState<'_, X>) -> Op
     nodes.find_map(|it| it.protocol.misbehavior.as_ref().map(|what| format!("{} {what}", it.me())))
 }
 
-/// The running nodes. One whose handler has panicked is left out, since its state may be half updated.
+/// The running nodes. A node whose handler has panicked is left out, since its state may be half
+/// updated.
 fn running<'a, X: Protocol<ModelPeer>>(
     at: &'a HostedState<'_, X>,
 ) -> impl Iterator<Item = (ModelPeer, &'a X)> {

@@ -57,13 +57,15 @@ pub enum CheckError {
          or if its unbounded search gives up; then try a larger `in_flight`, or `sample`"
     )]
     NeverHeld(&'static str),
-    /// In no run does the protocol accept all requests.
+    /// No run makes all requests, because the protocol's `has_room` keeps rejecting at least one of
+    /// them.
     #[error(
         "no run makes all requests, because `has_room` stays false; remove the one that waits, \
          or widen any `bound` or range of seeds"
     )]
     NoRoom,
-    /// No run of the model answers all calls, or no run of the stress test answers any.
+    /// Calls stay unanswered. `explore` and `sample` need one run in which all calls are answered.
+    /// `stress` needs at least one answered call.
     #[error(
         "no run answers the calls; see `Callable::answer`, or allow more messages in flight, \
          a wider `bound` or more seeds"

@@ -24,8 +24,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// `seed..seed + 1` repeats it. Liveness is not checked, and the summary says so.
     ///
     /// # Errors
-    /// When an invariant fails or the protocol misbehaves, as in `explore`; when no walk satisfies a
-    /// `sometimes`, makes all requests or answers all calls; when there are no seeds, or only liveness properties.
+    /// - An invariant fails or the protocol misbehaves, as in `explore`.
+    /// - A `sometimes` property holds in no walk.
+    /// - No walk makes all requests, or no walk answers all calls.
+    /// - The range of seeds is empty.
+    /// - The check has only liveness properties.
     #[doc(alias("simulate", "random"))]
     pub fn sample(&self, seeds: Range<u64>) -> Result<Summary, CheckError> {
         let hosting = self.model_settings()?;

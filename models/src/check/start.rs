@@ -1,4 +1,4 @@
-//! The state in which a node starts.
+//! Creates the protocol state with which a node of a `ClusterCheck` starts or restarts.
 
 use std::sync::Arc;
 
@@ -22,9 +22,12 @@ impl<X> Start<X> {
         self.codec.is_some() && !self.disk_loss
     }
 
-    /// The state in which a node of the model starts. After a crash in the state `last`, the stored
-    /// part is encoded and decoded as on a real host. If that panics, the model reports a failure
-    /// to recover.
+    /// The state in which a node of the model starts. For a restart, `last` is the node's state at
+    /// its crash.
+    ///
+    /// A durable protocol recovers the stored part of `last`, unless its disk is lost. That part is
+    /// encoded and decoded, as on a real node. If this panics, the model reports a failure to
+    /// recover.
     pub(super) fn state(&self, node: u8, last: Option<&X>) -> X {
         let mut state = (self.initial)(node);
         if let (Some(codec), Some(last), false) = (&self.codec, last, self.disk_loss) {

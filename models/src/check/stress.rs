@@ -36,7 +36,8 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
     /// - A setting is invalid.
     pub fn stress(&self, seeds: Range<u64>) -> Result<Summary, CheckError>
     where
-        // On the `impl`, this bound would hide the compiler's hint at `wire_by_serde!`.
+        // This bound is on the method for the sake of the compiler's error message. On the `impl`,
+        // a missing `Wire` implementation would not produce the hint to use `wire_by_serde!`.
         X::Message: Wire,
     {
         self.validate(*NODES.end())?;

@@ -43,11 +43,11 @@ pub(super) enum Covered {
 /// How an exploration has decided the safety properties.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Explored {
-    /// For any number of messages in flight. `bounded` is present if a bounded search ran as well,
-    /// for liveness properties or for the cross-check with stateright.
+    /// The properties were decided for any number of messages in flight. `bounded` is present if a
+    /// bounded search ran as well, for liveness properties or for the cross-check with stateright.
     Unbounded { states: u32, has_messages: bool, bounded: Option<Bounded> },
-    /// With a bound on the messages in flight. If the unbounded search was tried first, `gave_up`
-    /// says why it failed.
+    /// The properties were decided with a bound on the messages in flight. If the unbounded search
+    /// was tried first, `gave_up` says why it failed.
     Bounded { bounded: Bounded, gave_up: Option<String> },
 }
 

@@ -42,7 +42,8 @@ impl Averaging {
                 let node = group.draw(self.nodes);
                 group.turn(node);
             }),
-            // Two matchings have as many exchanges as there are nodes.
+            // One matching has `nodes / 2` exchanges. Two matchings give a cycle the same number of
+            // exchanges as in the other orders.
             Order::Matchings => (0..2).for_each(|_| {
                 for pair in group.order().chunks_exact(2) {
                     group.see(Neighborhood::of(pair[0], [pair[1]]));
@@ -100,7 +101,7 @@ impl Experiment for Averaging {
         let machine = |view| Node::new(view, Machine::at_once(settings(), value()));
         let nodes = Neighborhood::complete(0..self.nodes).map(machine).collect();
         let mut group = Sequential::new(nodes, seed);
-        // All nodes join the epoch.
+        // The nodes need one cycle to join the first epoch. Measuring begins after that cycle.
         group.cycle();
         let (mean_before, mut variances) = (mean(&group), vec![variance(&group)]);
         for _ in 0..self.cycles {

@@ -1,4 +1,5 @@
-//! Infect-and-die: Rényi-Erdős broadcast of one message.
+//! An experiment on Rényi-Erdős broadcast ("infect and die"), in which each node forwards a new
+//! message once, to random peers. It measures how many nodes the message reaches.
 
 use rumormill_core::protocols::renyi_erdos::{Fanout, RenyiErdos, Request, Settings};
 use rumormill_core::rumor::Notice;
@@ -25,8 +26,9 @@ pub enum Targets {
     Binomial(f64),
 }
 
-/// Chooses views that produce this distribution of targets. A node forwards only once, so a random
-/// view chosen in advance is equivalent to random targets.
+/// Chooses the nodes' *views*, the peers that they know, so that the targets have this
+/// distribution. A node forwards only once, so a random view chosen in advance is equivalent to
+/// random targets.
 impl From<Targets> for Views {
     fn from(targets: Targets) -> Self {
         match targets {
@@ -53,7 +55,8 @@ impl Broadcast {
     }
 }
 
-/// The margin `c`, in 64ths, for which the protocol's fanout `ln(nodes) + c` equals `fanout`.
+/// Finds the `margin` setting that gives the protocol this `fanout`. The protocol computes its
+/// fanout as `ln(nodes) + margin / 64`.
 fn margin(nodes: u32, fanout: i16) -> i16 {
     const ONE: i16 = 64;
     let logarithm = Fanout::reaching(nodes, 0);

@@ -1,4 +1,5 @@
-//! Calibration: how often a sampled confirmation overstates delivery.
+//! An experiment on delivery confirmation by sampling. It measures how often the sender confirms a
+//! broadcast before enough members really have the message.
 //!
 //! The sender asks a random sample of the members for acknowledgements, and concludes from them
 //! whether the required share of the cluster has the message.
@@ -33,8 +34,10 @@ pub struct Calibration {
 const ROUNDS: u32 = 100;
 
 impl Calibration {
-    /// A cluster of `nodes` members, of which `crashed` have crashed. The delivery requirement is
-    /// the `share` of all members, with the error probability `doubt`.
+    /// Creates the experiment for a cluster of `nodes` members, of which `crashed` have crashed.
+    ///
+    /// The message must reach the fraction `share` of all members. `doubt` is the accepted
+    /// probability of a false confirmation.
     #[must_use]
     pub fn new(nodes: u32, crashed: u32, loss: Bias, (share, doubt): (Bias, Bias)) -> Self {
         let millionths = |bias| Millionths((number(bias) * 1e6).round() as u32);
@@ -240,8 +243,9 @@ impl Experiment for Calibration {
 mod tests {
     use super::*;
 
-    /// The promised error rate of 5 % gives 100 false confirmations in 2,000 runs. The upper limit
-    /// of 133 is reached by chance with a probability below 0.1 %. The seeds are fixed.
+    /// At the promised error rate of 5 %, we expect 100 false confirmations in 2,000 runs. The test
+    /// fails at 133 or more, which happens by chance with a probability below 0.1 %. The seeds are
+    /// fixed.
     #[test]
     fn confirmations_are_false_about_as_often_as_promised() {
         let of = |numerator| Bias::new(numerator, 100).expect("a probability");

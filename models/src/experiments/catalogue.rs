@@ -73,7 +73,8 @@ pub enum Refused {
         /// The number of crashed nodes.
         crashed: u32,
     },
-    /// The loss rate is too high for such short bursts.
+    /// The loss rate is too high for the mean burst length. At least one message arrives between
+    /// two bursts, so short bursts limit the share of lost messages.
     #[error(
         "a loss of {loss} is not possible with a mean burst of {burst}; use longer bursts or a smaller loss"
     )]
@@ -291,7 +292,8 @@ mod tests {
         assert!(notes(&point(21.0)).is_empty() && notes(&Point::default()).is_empty());
     }
 
-    /// A sweep has the measures of all its points.
+    /// The measure `healed` exists only if nodes crash. The results must list it even though one
+    /// point of the sweep has no crash.
     #[test]
     fn measures_that_depend_on_a_parameter_are_all_in_the_results() {
         let cyclon = find("cyclon").expect("an experiment");

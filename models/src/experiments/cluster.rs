@@ -13,8 +13,8 @@ use rumormill_core::stacks::standard::{Notice, Request, Standard};
 use super::{Experiment, Measure, Outcome};
 use crate::simulate::{Clock, Loss, Moment, Network, Observer, PER_TICK, Setting, Simulation};
 
-/// All nodes join through node 0, which then sends a confirmed message. Finally, the last node
-/// crashes.
+/// All nodes join through node 0. That node then broadcasts a message, and waits for all members to
+/// acknowledge it. Finally, the last node crashes.
 pub(super) struct Cluster {
     pub(super) nodes: u32,
     pub(super) loss: Loss,
@@ -22,7 +22,7 @@ pub(super) struct Cluster {
     pub(super) latency: f64,
 }
 
-/// The maximum number of probe intervals for each of the three phases.
+/// The time limit for each phase (join, broadcast and crash detection), in probe intervals.
 const LIMIT: u32 = 60;
 
 type Machine = Standard<u32>;

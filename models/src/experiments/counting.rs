@@ -11,15 +11,16 @@ use super::views::others;
 use super::{Experiment, Measure, OVERLAY_PERIOD, Outcome};
 use crate::simulate::{Clock, Moment, Network, Observer, PER_TICK, Setting, Simulation, seeded};
 
-/// Nodes with random views start at the same time, in periods that are not synchronised. The result
-/// of their first epoch is measured.
+/// All nodes start at the same time, each with random neighbours. Their periodic timers are not
+/// synchronised. The experiment measures the estimates of the first epoch.
 #[derive(Clone, Copy, Debug)]
 pub struct Counting {
     /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The number of neighbours of each node, at least 1.
     pub view: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`].
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`].
     pub network: Network,
     /// The maximum number of times that an unanswered request is sent, at least 1.
     pub tries: u8,
@@ -147,8 +148,9 @@ mod tests {
         assert_eq!((interval(0, u64::MAX), interval(3, 5)), (None, Some((3, 5))));
     }
 
-    /// In a fifth of the runs, the phases are such that the two nodes would send each other
-    /// requests at the same time in every period.
+    /// Each node's timer has a random offset. In a fifth of the runs, the two offsets are so close
+    /// that the nodes' requests would cross in every period. The estimate must be right in those
+    /// runs too.
     #[test]
     fn two_count_each_other_at_any_phases_of_their_periods() {
         let counting = Counting { nodes: 2, view: 1, network: LOSSLESS, tries: 8 };

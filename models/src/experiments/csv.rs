@@ -1,4 +1,4 @@
-//! Results as CSV.
+//! Formats the results of a parameter sweep as CSV tables, for analysis in other tools.
 
 use std::fmt::Write as _;
 
@@ -96,7 +96,7 @@ fn heading<'a>(results: &'a Results, columns: impl Iterator<Item = &'a str>) -> 
     table
 }
 
-/// Appends a row: the parameters of the point, then the cells. No quoting is needed, since names
+/// Appends a row: the parameter values of `at`, then the cells. No quoting is needed, since names
 /// contain neither commas nor quotes.
 fn row(table: &mut String, at: &PointResults, cells: impl Iterator<Item = String>) {
     for (_, value) in at.point.iter() {

@@ -56,7 +56,7 @@ pub enum Turns {
     Sequential,
     /// All exchanges of a cycle begin at once.
     Lockstep,
-    /// Each node begins its exchanges at a phase of its own.
+    /// Each node begins its exchanges at its own offset within the period.
     Unsynchronised {
         /// The latency of a message in thousandths of a period: less than half a period, so that
         /// the answer arrives within it.
@@ -119,9 +119,9 @@ impl Cyclon {
         let nodes = self.machines(&mut random);
         let seed = u64::from(random.below(u32::MAX)) << 32 | u64::from(random.below(u32::MAX));
         let period = u64::from(PERIOD) * PER_TICK;
-        // The views are measured at the end of the last cycle, and the crash must come after that.
-        // So `late` delays the crash by one time unit. Lockstep needs no delay: there, the crash
-        // takes effect only when the next cycle begins.
+        // The crash must come after the views are measured, at the end of the last cycle. With
+        // unsynchronised clocks, `late` ensures this by delaying the crash by one time unit.
+        // Lockstep needs no delay, since it applies a crash only when the next cycle begins.
         let (clock, latency, late) = match self.turns {
             Turns::Sequential => {
                 return Overlay::Sequential(Box::new(Sequential::new(nodes, seed)));
@@ -297,8 +297,8 @@ impl Experiment for Cyclon {
     }
 }
 
-/// Removes a percentage of the nodes, and returns the share of the others outside the largest
-/// connected component.
+/// Removes a percentage of the nodes, and returns the share of the remaining nodes that lie outside
+/// the largest connected component.
 fn outside(graph: &Graph, percent: u32, random: &mut impl Randomness) -> Option<f64> {
     let (size, mut removed) = (graph.size(), vec![false; graph.size() as usize]);
     let mut left = (u64::from(size) * u64::from(percent) / 100) as u32;
@@ -326,7 +326,8 @@ mod tests {
         Cyclon { nodes: 300, view: 10, length: 4, mode, start, turns, cycles: 30, crash }
     }
 
-    /// If all views are full at the start and no message is lost, exchanges conserve pointers.
+    /// If all views are full at the start and no message is lost, exchanges preserve the total
+    /// number of view entries.
     #[test]
     fn pointers_are_conserved_and_dead_links_disappear() {
         for turns in [Turns::Sequential, Turns::Lockstep, TENTH] {
@@ -337,7 +338,8 @@ mod tests {
             assert!(figure("healed") <= 60.0, "{turns:?}");
             assert!(figure("dead-10") > figure("dead-20"), "{turns:?}");
             assert!(figure("noticed") <= figure("healed"), "{turns:?}");
-            // Random views have in-degrees with a deviation of about the root of 10.
+            // With random views of 10 entries, the in-degrees have a standard deviation of about
+            // `sqrt(10)`. Shuffling must reduce it.
             assert!(outcome.curves["spread"][0] > 2.6 && figure("deviation") < 2.2, "{turns:?}");
         }
     }
@@ -396,7 +398,8 @@ mod tests {
         let (star, ring) = (begin(Start::Star), begin(Start::Ring));
         assert_eq!((star.get("greatest"), star.get("parts")), (Some(299.0), Some(1.0)));
         assert_eq!((ring.get("least"), ring.get("greatest")), (Some(10.0), Some(10.0)));
-        // A step leads ten nodes farther in either direction, so paths have 1 to 15 steps.
+        // On the ring of 300 nodes, one hop covers up to ten positions in either direction. So
+        // paths have 1 to 15 hops, and 8 on average.
         assert!(ring.get("path").is_some_and(|path| (7.9..8.1).contains(&path)));
         assert_eq!(star.get("dead-11"), None);
     }

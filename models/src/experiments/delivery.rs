@@ -1,4 +1,5 @@
-//! Confirmed delivery: the time until the confirmation, and its cost.
+//! An experiment on confirmed broadcast. It measures how long the sender waits for the
+//! confirmation, and how many messages the confirmation costs.
 
 use std::time::Duration;
 
@@ -36,9 +37,10 @@ const WITHIN: u32 = 50;
 const TICK: Duration = Duration::from_millis(1);
 
 impl Delivery {
-    /// A cluster of `nodes` members, of which `crashed` have crashed. The delivery requirement is
-    /// the `share` of all members, with the error probability `doubt`. Messages take `latency`
-    /// thousandths of a tick.
+    /// Creates the experiment for a cluster of `nodes` members, of which `crashed` have crashed.
+    ///
+    /// The message must reach the fraction `share` of all members. `doubt` is the accepted
+    /// probability of a false confirmation. Messages take `latency` thousandths of a tick.
     ///
     /// # Errors
     /// When the cluster cannot meet the requirement.
@@ -178,7 +180,8 @@ impl Observer<Machine<u32>> for Counters {
         _: Fate,
     ) {
         match message {
-            // Digests are not counted, since neighbours exchange them in each period anyway.
+            // `Heads` is the digest that neighbours exchange in every period, with or without a
+            // broadcast. So it does not count as a cost of the broadcast.
             Message::Streams(streams::Message::Heads { .. }) => {}
             Message::Streams(_) => self.broadcast += 1,
             Message::Reach(_) => self.confirmation += 1,

@@ -1,4 +1,5 @@
-//! Periodic gossip of one rumor until all nodes know it.
+//! An experiment on periodic push and pull gossip. It measures how fast one rumor reaches all
+//! nodes, and provides the theoretical curve for comparison.
 
 use rumormill_core::analysis::lockstep::Lockstep as Chain;
 use rumormill_core::analysis::logistic::Logistic;
@@ -43,8 +44,11 @@ const MAX_CHAIN_NODES: u32 = 2000;
 const PERIOD: u32 = 10;
 
 impl Gossip {
-    /// Gossip with `fanout` others in each period, for at most `limit` periods. With unsynchronised
-    /// clocks, each node has all others in its view, and no node has crashed.
+    /// Creates the experiment. Each node gossips with `fanout` peers per period, and a run lasts at
+    /// most `limit` periods.
+    ///
+    /// With unsynchronised clocks, every node knows all other nodes, whatever `members.views` says.
+    /// Crashes are not simulated in that mode, so `members.crashed` should be 0.
     #[must_use]
     pub fn new(mode: Mode, clocks: Clocks, members: Members, fanout: u8, limit: u32) -> Self {
         let settings = Settings {

@@ -1,4 +1,7 @@
-//! Parameters, and the grid of all their combinations.
+//! The parameters of experiments, and the values that a parameter sweep gives them.
+//!
+//! A *point* gives each parameter one value. A *grid* gives each parameter a list of values, and
+//! has a point for every combination.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

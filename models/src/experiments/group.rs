@@ -18,7 +18,8 @@ pub trait Group<X: Protocol<u32>> {
     fn sent(&self) -> Option<u64>;
 }
 
-/// A callback for notices: the time in periods since the start, the node, and the notice.
+/// A callback for *notices*, the outputs of a protocol to its application. Its arguments are the
+/// time in periods since the start, the node's number, and the notice.
 pub type Watch<'a, X> = &'a mut dyn FnMut(f64, u32, <X as Protocol<u32>>::Notice);
 
 /// Nodes with periods of equal length that are not synchronised.
@@ -35,7 +36,7 @@ impl<X: Protocol<u32>> Unsynchronised<X> {
     /// lost with the probability `loss`.
     ///
     /// # Panics
-    /// Unless node `i` is the peer `i`, and a period has at least one tick.
+    /// If `period` is 0, or if a node's peer number differs from its index in `nodes`.
     #[must_use]
     pub fn new(nodes: Vec<Node<u32, X>>, period: u32, loss: Bias, seed: u64) -> Self {
         let period = u64::from(period) * PER_TICK;

@@ -129,8 +129,12 @@ mod tests {
     /// A distribution, as a function of a uniform draw between 0 and 1.
     type Value = fn(f64) -> f64;
 
-    /// Four distributions between 0 and 1, each with its mean: almost always zero; constant with a
-    /// rare, distant outlier; two equally likely values; and nearly constant.
+    /// Four distributions of values between 0 and 1, each paired with its mean:
+    ///
+    /// 1. The value is almost always zero.
+    /// 2. The value is constant, except for a rare, distant outlier.
+    /// 3. Two values are equally likely.
+    /// 4. The value is nearly constant.
     const SHARES: [(Value, f64); 4] = [
         (|drawn| if drawn < 0.001 { 1.0 / 300.0 } else { 0.0 }, 0.001 / 300.0),
         (|drawn| if drawn < 0.002 { 0.0 } else { 0.98 }, 0.998 * 0.98),
@@ -149,9 +153,9 @@ mod tests {
         (0..1000).map(|_| contains()).sum()
     }
 
-    /// With a true coverage of 95 %, fewer than 920 hits in 1,000 have a probability below 2e-5 per
-    /// distribution. The seed is fixed. Normal intervals fail this test for the first two
-    /// distributions.
+    /// If the intervals really have 95 % coverage, about 950 of 1,000 contain the mean. The test
+    /// demands 920. Correct code misses that with a probability below 2e-5 per distribution, and
+    /// the seed is fixed. Normal intervals fail this test for the first two distributions.
     #[test]
     fn intervals_of_shares_contain_the_mean_even_if_values_are_rare() {
         let normal = |values: &Tally| {
@@ -185,7 +189,8 @@ mod tests {
         assert_eq!(of_shares(&Tally::default()), None);
     }
 
-    /// With `hits` hits among `n` rare events the skewness is about `sqrt(n / hits)`.
+    /// If a rare event occurs `hits` times in `n` runs, the skewness is about `sqrt(n / hits)`.
+    /// Cochran's rule `n > 25 * skewness²` then becomes `hits > 25`.
     #[test]
     fn it_takes_25_hits_of_a_rare_event_until_its_mean_is_nearly_normal() {
         let rare = |hits| {

@@ -1,4 +1,7 @@
-//! Large clusters in lockstep rounds, with new random views in each round.
+//! Runs a large cluster in synchronous rounds, for the experiments on gossip and broadcast.
+//!
+//! A node's *view* is the set of peers that it knows. Views can be drawn afresh in each round,
+//! which models ideal peer sampling.
 
 use rumormill_core::{Bias, Node, Protocol};
 
@@ -12,7 +15,7 @@ pub struct Members {
     /// The number of members, at least 1.
     pub nodes: u32,
     /// The number of members that have crashed before the start, fewer than `nodes`. They are the
-    /// members with the highest numbers, and the others still choose them as targets.
+    /// members with the highest numbers, and the live members still choose them as targets.
     pub crashed: u32,
     /// How the views of the members are drawn.
     pub views: Views,
@@ -62,9 +65,11 @@ impl<X: Protocol<u32>> Lockstep<X> {
         self.simulation.is_quiet()
     }
 
-    /// Delivers or loses all messages that are currently in flight; this is one *wave*. Each node
-    /// handles its messages in their sort order. If a protocol's requests sort before its updates,
-    /// they are therefore answered from the state before the wave.
+    /// Delivers or loses all messages that are currently in flight. Such a batch is called a
+    /// *wave*.
+    ///
+    /// Each node handles its messages in their sort order. For example, if pulls sort before
+    /// pushes, a node answers all pulls before a push of the same wave changes its state.
     pub fn wave(&mut self, watch: Watch<'_, X>) {
         let losses = &mut || self.members.loss.happens(&mut self.losses);
         self.simulation.wave(losses, &mut Listener::new(ROUND, watch));

@@ -18,14 +18,15 @@ use crate::simulate::{
     seeded,
 };
 
-/// Nodes join through the first one, and then many crash at once.
+/// All nodes join through node 0. Once their member lists agree, many nodes crash at once.
 #[derive(Clone, Copy, Debug)]
 pub struct Membership {
     /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The number of periods within which the nodes start.
     pub spread: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
     pub network: Network,
     /// The share of the nodes that crashes.
     pub crash: Bias,
@@ -270,7 +271,8 @@ mod tests {
             let probes = Probes { nodes: 20, helpers, loss, periods: 50 };
             probes.run(1).get("alarms").expect("a figure")
         };
-        // 19 % without helpers, 6.5 % with one, 0.8 % with three.
+        // The expected share of failed probes is 19 % without indirect probes, 6.5 % with one
+        // helper, and 0.8 % with three.
         let [none, one, three] = [0, 1, 3].map(alarms);
         assert!(none > 0.1 && one < 0.1 && three < 0.03 && three < one, "{none} {one} {three}");
     }

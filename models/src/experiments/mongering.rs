@@ -1,4 +1,5 @@
-//! Rumor mongering: nodes spread a rumor until their partners turn out to know it.
+//! An experiment on rumor mongering, in which nodes spread a rumor until they lose interest.
+//! Typically, a node stops after `k` of its partners turn out to know the rumor already.
 
 use rumormill_core::protocols::periodic_gossip::{
     Interest, Message, Mode, Mongering as Variant, PeriodicGossip, Request, Settings,

@@ -1,4 +1,5 @@
-//! The outcome of one run, and its metrics.
+//! The measurements that one run of an experiment returns (`Outcome`), and their descriptions
+//! (`Measure`).
 
 use std::collections::BTreeMap;
 

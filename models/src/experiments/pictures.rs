@@ -148,7 +148,8 @@ fn value_count(results: &Results, name: &str) -> usize {
     parameters.find(|(known, _)| *known == name).map_or(0, |(_, values)| values.as_slice().len())
 }
 
-/// Logarithmic if all values are above 0 and the greatest is at least 10 times the least.
+/// Chooses the axis scale for a parameter. The scale is logarithmic if the parameter's values are
+/// all positive and span a factor of at least 10.
 fn scale(results: &Results, name: &str) -> Scale {
     let values: Tally = results.points.iter().filter_map(|at| at.point.get(name)).collect();
     match values.ends() {

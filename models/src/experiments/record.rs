@@ -1,4 +1,7 @@
-//! Accumulates the outcomes of many runs, in a form that merges exactly.
+//! Accumulates the outcomes of many runs of an experiment.
+//!
+//! Runs may be spread over threads and hosts. A record keeps raw values and integer counts, so
+//! merging records causes no rounding errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,12 +1,13 @@
-//! Random regular graphs: all nodes have the same number of neighbours, and links are mutual.
+//! Generates random regular graphs, as overlays for the search experiments. In such a graph, all
+//! nodes have the same number of neighbours, and links are mutual.
 
 use rumormill_core::Randomness;
 
 use super::views::shuffle;
 
-/// The neighbours of each node in a random graph in which every node has `degree` different
-/// neighbours. `None` if there is no such graph: the degree is too large, or `nodes * degree` is
-/// odd.
+/// Draws a graph in which every node has `degree` different neighbours, and returns the neighbours
+/// of each node. Returns `None` if no such graph exists, because the degree is too large or
+/// `nodes * degree` is odd.
 ///
 /// This uses the configuration model (B. Bollobás 1980). Each node gets `degree` *stubs*, or half
 /// links, and the stubs are paired at random. The pairing may create loops and duplicate links.
@@ -56,9 +57,10 @@ struct Links {
     neighbors: Vec<Vec<u32>>,
 }
 
-/// The number of attempts to rewire a link before starting over with a new graph. Except in tiny
-/// clusters, at least a tenth of the attempts succeed, so all fail with a probability of at most
-/// 3e-5.
+/// The number of attempts to rewire a link before starting over with a new graph.
+///
+/// Except in tiny clusters, an attempt succeeds with a probability of at least 0.1. So the chance
+/// that 100 attempts all fail is at most 3e-5.
 const TRIALS: u32 = 100;
 
 impl Links {
@@ -199,8 +201,8 @@ mod tests {
         }
     }
 
-    /// The number of triangles in a random regular graph is Poisson distributed with mean
-    /// `(d - 1)^3 / 6`, which is 36 for degree 7. For 20 graphs we expect 720, with a standard
+    /// The number of triangles in a random regular graph of degree `d` is Poisson distributed with
+    /// mean `(d - 1)^3 / 6`, which is 36 for degree 7. For 20 graphs we expect 720, with a standard
     /// deviation of 27. The tolerance of four deviations gives a false alarm with a probability
     /// below 1e-4.
     #[test]

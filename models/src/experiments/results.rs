@@ -105,7 +105,7 @@ impl Results {
     /// the whole sweep.
     ///
     /// # Errors
-    /// Unless `shards` has every shard of one sweep exactly once, and each is complete.
+    /// If a shard is missing, repeated or incomplete, or if the shards belong to different sweeps.
     pub fn merge(shards: &[Self]) -> Result<Self, MergeError> {
         let first = shards.first().ok_or(MergeError::Nothing)?;
         let mut seen = BTreeSet::new();

@@ -40,7 +40,8 @@ pub enum Sampler {
     Walks {
         /// The capacity of a view, at least 1.
         view: u32,
-        /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
+        /// The latency and loss of the network. On its time scale, one protocol period lasts
+        /// [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
         network: Network,
     },
 }
@@ -180,9 +181,11 @@ mod tests {
     use super::super::overlay::LOSSLESS;
     use super::*;
 
-    /// Tests small clusters, in which the samples cover much of the cluster. The interval contains
-    /// the size with a probability of 0.9 or more. Fewer than 240 hits in 300 runs are more than
-    /// five deviations off: a false alarm has a probability below 1e-6. The seeds are fixed.
+    /// Tests small clusters, in which the samples cover much of the cluster.
+    ///
+    /// At a confidence of 0.9, we expect at least 270 of 300 intervals to contain the true size.
+    /// The test demands 240, which is more than five standard deviations lower. Correct code fails
+    /// with a probability below 1e-6. The seeds are fixed.
     #[test]
     fn intervals_contain_the_size_as_often_as_they_promise() {
         for (nodes, collisions) in [(5, 20), (50, 3), (200, 20)] {
@@ -217,8 +220,8 @@ mod tests {
         assert_eq!((outcome.get("low"), outcome.get("high")), (Some(1.0), Some(1.0)));
     }
 
-    /// In a small cluster, walks are far from uniform samples. The estimate has the right order all
-    /// the same.
+    /// In a small cluster, walks are far from uniform samples. The estimate must still be roughly
+    /// right.
     #[test]
     fn walks_give_an_estimate_too() {
         let sampler = Sampler::Walks { view: 10, network: LOSSLESS };
@@ -226,7 +229,8 @@ mod tests {
         let likely: Vec<f64> =
             (0..10).filter_map(|seed| sampling.run(seed).get("likely")).collect();
         let mean = likely.iter().sum::<f64>() / 10.0;
-        // The deviation of the mean is 0.07.
+        // The mean of ten estimates has a standard deviation of 0.07. The tolerance is five times
+        // that.
         assert!(likely.len() == 10 && (0.65..1.35).contains(&mean), "{likely:?}");
     }
 }

@@ -1,8 +1,9 @@
-//! The seeds of all runs, derived from one master seed.
+//! Derives the random seed of each run of an experiment from one master seed.
 
 /// The seeds for a named series of runs. A run's seed depends only on the master seed, the name of
-/// the series and the number of the run. Adding points to a parameter sweep therefore does not
-/// change the runs at its existing points.
+/// the series and the number of the run.
+///
+/// So adding parameter values to a sweep does not change the runs for its existing values.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Seeds(u64);
 

@@ -18,7 +18,7 @@ impl<X: Protocol<u32>> Sequential<X> {
     /// Starts the nodes one after the other.
     ///
     /// # Panics
-    /// Unless node `i` is the peer `i`.
+    /// If a node's peer number differs from its index in `nodes`.
     #[must_use]
     pub fn new(nodes: Vec<Node<u32, X>>, seed: u64) -> Self {
         // Skip the first random source: the simulation derives the same one, and uses it for the
@@ -54,7 +54,8 @@ impl<X: Protocol<u32>> Sequential<X> {
         if many > 1 { self.order.below(many) } else { 0 }
     }
 
-    /// Replaces the view of the node that `view` belongs to, if it is alive.
+    /// Gives a node a new *view*, its list of neighbours. The node is `view.me()`. Does nothing if
+    /// that node has stopped.
     pub fn see(&mut self, view: Neighborhood<u32>) {
         self.simulation.set_view(view);
     }

@@ -1,4 +1,7 @@
-//! Measures of the graph of all views, for all experiments on overlays.
+//! Measures the overlay graph, for the experiments on CYCLON and on joins.
+//!
+//! A node's *view* is its list of neighbours. The graph has an edge from each node to each peer in
+//! its view.
 
 use super::{Measure, Outcome, Tally};
 use crate::simulate::{Graph, Shape};

@@ -25,7 +25,7 @@ impl Shard {
     /// Creates the shard with this `number`, counted from 1. `of` is the total number of shards.
     ///
     /// # Errors
-    /// Unless `number` is between 1 and `of`.
+    /// If `number` is not in `1..=of`.
     pub fn new(number: u64, of: u64) -> Result<Self, NotAShard> {
         if (1..=of).contains(&number) { Ok(Self { number, of }) } else { Err(NotAShard) }
     }
@@ -48,9 +48,11 @@ impl Shard {
         self.of == 1
     }
 
-    /// The indices of this shard's jobs, ascending, if the sweep has `jobs` in all. A job is one
-    /// run with one combination of parameter values. Jobs are dealt out round-robin, so that each
-    /// shard gets both long and short ones.
+    /// The indices of this shard's jobs, in ascending order. `jobs` is the number of jobs in the
+    /// whole sweep.
+    ///
+    /// A *job* is one run with one combination of parameter values. Jobs are dealt out round-robin,
+    /// so that each shard gets both long and short jobs.
     pub fn jobs(self, jobs: u64) -> impl Iterator<Item = u64> {
         (0..self.count(jobs)).map(move |index| self.job(index))
     }

@@ -11,7 +11,8 @@ use crate::simulate::{
     Clock, Fate, Moment, Network, Observer, PER_TICK, Partition, Setting, Sides, Simulation,
 };
 
-/// One node sends many messages at once. Another one is cut off for some periods meanwhile.
+/// One node broadcasts many messages at once. Meanwhile, another node is cut off from the network
+/// for some periods.
 #[derive(Clone, Copy, Debug)]
 pub struct Streams {
     /// The number of nodes, at least 2.
@@ -20,7 +21,8 @@ pub struct Streams {
     pub messages: u32,
     /// The length of a message, in bytes.
     pub length: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
     pub network: Network,
     /// The number of periods for which the last node is cut off.
     pub pause: u32,

@@ -1,4 +1,4 @@
-//! Summary statistics.
+//! Summarises the values of one measure over many runs of an experiment, for tables and plots.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Frequency tables of values.
+//! Frequency tables, in which experiments collect the values that their runs have measured.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

@@ -1,6 +1,9 @@
-//! Random tours (Massoulié, Le Merrer, Kermarrec, Ganesh 2006): a walk adds up the inverse degrees
-//! of the nodes on its way until it returns to its origin. The sum gives an unbiased estimate of
-//! the cluster's size.
+//! An experiment on estimating a cluster's size by random tours (Massoulié, Le Merrer, Kermarrec,
+//! Ganesh 2006).
+//!
+//! A *tour* is a random walk that ends when it returns to its origin. It adds up `1 / degree` for
+//! each node that it visits. This sum, multiplied by the origin's degree, is an unbiased estimate
+//! of the size.
 //!
 //! No protocol here uses this method, and the experiment shows why: the length of a single tour
 //! grows with the size of the cluster, and its error is as large as the size itself.

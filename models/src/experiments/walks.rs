@@ -16,15 +16,18 @@ use crate::simulate::Network;
 use ends::EndCounter;
 use frozen::Walkers;
 
-/// After a warm-up of the overlay, finds the distribution of walk endpoints in two ways: exactly,
-/// on a snapshot of the views, and by simulation, while the views keep changing.
+/// Measures where random walks end, after a warm-up of the overlay.
+///
+/// The distribution of the endpoints is found in two ways. It is computed exactly on a snapshot of
+/// the views. It is also sampled by simulating walks while the views keep changing.
 #[derive(Clone, Copy, Debug)]
 pub struct Walks {
     /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
     pub network: Network,
     /// The length of a walk in hops, at least 1 and no more than the overlay allows.
     pub distance: u8,
@@ -39,7 +42,8 @@ pub struct Walks {
 /// The number of periods with walks.
 const WALKING: u32 = 10;
 
-/// The number of random origins over which the single-origin statistics are averaged.
+/// Some statistics describe walks that all start at one node, their *origin*. These statistics are
+/// averaged over this many random origins.
 const ORIGINS: u32 = 50;
 
 impl Walks {
@@ -153,7 +157,8 @@ mod tests {
         walks: 4,
     };
 
-    /// In full views all nodes have the same number of neighbours, so each hop is accepted.
+    /// Metropolis-Hastings rejects only hops to a node with more neighbours. With full views, all
+    /// nodes have the same number of neighbours, so every hop is accepted.
     #[test]
     fn in_full_views_metropolis_corrects_nothing() {
         let plain = SETTING.run(1);

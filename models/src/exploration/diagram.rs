@@ -1,4 +1,4 @@
-//! Executions as sequence diagrams, in SVG.
+//! Draws a run of the model checker, such as a counterexample, as a sequence diagram in SVG.
 
 use std::fmt::Write as _;
 

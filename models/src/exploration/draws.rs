@@ -113,7 +113,8 @@ fn enumerate(handler: &mut dyn FnMut(&mut Odometer)) -> Result<Vec<Branch<()>>, 
 struct Endless;
 
 fn unless_endless(run: impl FnOnce()) -> Result<(), DrawError> {
-    // State that the aborted run left inconsistent is not used again.
+    // `AssertUnwindSafe` is justified: an aborted run may leave inconsistent state, but that state
+    // is not used again.
     catch_unwind(AssertUnwindSafe(run)).map_err(|cause| {
         if cause.is::<Endless>() { DrawError::Endless } else { resume_unwind(cause) }
     })

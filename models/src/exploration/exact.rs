@@ -127,7 +127,8 @@ pub enum Answer {
 /// The minimum and the maximum of a value over all schedulers, and its value for the uniform one.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Extremes {
-    /// The minimum over all schedulers and adversaries.
+    /// The minimum over all schedulers and adversaries. The *scheduler* orders the events, and the
+    /// *adversary* injects the faults.
     #[serde(rename = "min")]
     pub least: Answer,
     /// The value if the scheduler and the adversary choose uniformly at random.

@@ -84,7 +84,8 @@ pub struct Exploration {
     pub verdicts: Vec<Verdict>,
     /// The indices in `verdicts` of the "eventually always" properties.
     lasting: Vec<usize>,
-    /// The world that was explored. It is only read, so a panic leaves it intact.
+    /// The world that was explored. `AssertUnwindSafe` is justified because the world is only read,
+    /// so a panic leaves it intact.
     engine: AssertUnwindSafe<Arc<Engine>>,
 }
 

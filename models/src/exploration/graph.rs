@@ -1,4 +1,7 @@
-//! The state graph, and its qualitative analysis.
+//! The graph of all reachable states of a *world* (a model of a cluster).
+//!
+//! The search in `explore` builds the graph. Liveness checks and the probability solver then
+//! analyse it with the algorithms in the submodules.
 
 pub(crate) mod backward;
 pub(crate) mod components;
@@ -47,7 +50,8 @@ pub struct Graph {
     label_values: Vec<Label>,
 }
 
-/// The cost and probabilities of a choice, which many choices share.
+/// The cost of a choice, and the probabilities of its outcomes. Many choices have equal labels, so
+/// each distinct label is stored only once.
 struct Label {
     /// The probabilities of the outcomes, in their order.
     weights: Box<[Weight]>,

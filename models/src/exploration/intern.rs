@@ -1,4 +1,5 @@
-//! Interning of values, so that a state of the world is a short list of numbers.
+//! Interning for the model checker: each distinct node state or message is stored once and gets a
+//! number. A state of the whole cluster is then a short list of numbers.
 
 use std::hash::{BuildHasher, Hash};
 

@@ -1,10 +1,11 @@
 //! The peers of a modelled cluster.
 //!
-//! On sockets, a node that restarts is a new peer with a later epoch, which supersedes the old one.
-//! The model does the same: a peer has a node index and an incarnation number, which the API calls
-//! its *life*. A later life supersedes the earlier lives of the same node.
+//! In a real cluster, a restarted node is a new peer. It has a later epoch, and supersedes its old
+//! identity. The model does the same: a peer has a node index and an incarnation number, which the
+//! API calls its *life*. A later life supersedes the earlier lives of the same node.
 //!
-//! Symmetry reduction changes the index and keeps the life, so it preserves that relation.
+//! Symmetry reduction renames nodes by changing their indices. It leaves the lives unchanged, so a
+//! later life still supersedes an earlier one after the renaming.
 
 use std::fmt;
 
@@ -14,8 +15,8 @@ use serde::{Deserialize, Serialize};
 /// A peer of a modelled cluster: a node index, from 0, and a *life*, which counts its restarts like
 /// the epoch of a real peer.
 ///
-/// `ModelPeer(index)` is the first life. The two highest bits count the lives, so a node has up to
-/// four.
+/// The life is stored in the two highest bits, so a node has up to four lives. The first life of a
+/// node is simply `ModelPeer(index)`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ModelPeer(pub u8);
 
@@ -35,7 +36,7 @@ impl Peer for ModelPeer {
 
     fn to_contact(&self) -> Self {
         // A contact is an address without an epoch, which the model cannot represent. Record the
-        // call, so that the checker can report it for a hosted protocol.
+        // call, so that `ClusterCheck` can report it as an error of the protocol.
         crate::world::hosted::note_contact();
         *self
     }
@@ -71,7 +72,7 @@ impl ModelPeer {
         (self.life() < LAST_LIFE).then(|| Self::new(self.place(), self.life() + 1))
     }
 
-    /// The node index, with a prime for each restart.
+    /// The peer's name in reports: the node index, followed by one `'` for each restart.
     fn name(self) -> String {
         let strokes = "'".repeat(self.life().into());
         format!("{}{strokes}", self.place())

@@ -1,4 +1,4 @@
-//! Progress reports on a terminal.
+//! Prints the progress of a long model-checking search, if standard error is a terminal.
 
 use std::fmt;
 use std::io::{self, IsTerminal, Write};

@@ -1,4 +1,5 @@
-//! Properties: state predicates, and how they must hold.
+//! The properties that the model checker checks in a *world* (a model of a cluster). A property
+//! consists of a predicate on states, and a kind that says when the predicate must hold.
 //!
 //! Three things decide a run of the model. The *scheduler* orders the events, the *adversary*
 //! injects faults, and the nodes make random *draws*. Formulas such as `AG p` are in computation
@@ -46,7 +47,8 @@ pub enum PropertyKind {
 }
 
 impl PropertyKind {
-    /// The kinds that say that a predicate eventually holds, the weakest first.
+    /// The kinds of property that require a predicate to become true at some point, from the
+    /// weakest to the strongest.
     pub const OF_WHAT_IS_TO_COME: [Self; 5] = [
         Self::Sometimes,
         Self::PossibleFromEverywhere,

@@ -1,10 +1,11 @@
-//! Randomised testing of properties, in worlds that are too large to explore.
+//! Randomised testing of properties, for *worlds* (models of a cluster) that are too large to
+//! explore exhaustively.
 //!
 //! A [`RandomCheck`] takes the [`World`]s and [`Property`]s that [`explore`](crate::explore) takes, and
 //! makes one run for each seed. A run has two phases, as in TigerBeetle's simulator:
 //!
 //! 1. **With faults.** The seed disables some of the world's kinds of faults, and draws a rate for
-//!    each of the others (swarm testing). All other actions are equally likely.
+//!    each remaining kind (swarm testing). All other actions are equally likely.
 //! 2. **Settling.** No more faults occur. Nodes that have not started yet start, and crashed nodes
 //!    restart if they can. The remaining requests are made. The run then goes on until each
 //!    liveness property has held.

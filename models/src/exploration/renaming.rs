@@ -1,4 +1,5 @@
-//! Renaming of the nodes in a value, for symmetry reduction.
+//! Renames the nodes that a value mentions. Symmetry reduction uses this to recognise states that
+//! differ only in the names of nodes.
 //!
 //! A value is serialised with the new names and deserialised again. The encoding is postcard's,
 //! with these exceptions:

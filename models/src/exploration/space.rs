@@ -86,7 +86,7 @@ pub trait Space: Send + Sync {
     }
 
     /// Returns copies of the encoded state, each with one pair of interchangeable nodes swapped.
-    /// Together, these swaps generate all renamings.
+    /// Every renaming of interchangeable nodes can be composed from these swaps.
     ///
     /// # Errors
     /// When the state cannot be renamed.

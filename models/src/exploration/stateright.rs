@@ -1,11 +1,13 @@
-//! Cross-checking with stateright, an independent model checker, and its web Explorer.
+//! Cross-checks a *world* (a model of a cluster) with stateright, an independent model checker.
+//! Also serves stateright's web Explorer for the world.
 //!
 //! Stateright and this crate's checker must count the same states, and agree on every safety
 //! verdict.
 //!
 //! [`second_opinion`] does not check liveness, because stateright's `eventually` misses violations
-//! on cycles and merging paths. The built-in suites do cross-check `Surely` properties. They first
-//! translate each one into a safety property (module `liveness`).
+//! on cycles and merging paths. The built-in suites do cross-check `Surely` properties, which say
+//! that every run reaches a goal. The suites first translate each such property into a safety
+//! property (module `liveness`).
 
 mod liveness;
 

@@ -13,7 +13,7 @@
 //! adversary picks which of the step's messages still get out.
 //!
 //! Likewise, if a step overfills the network, the adversary picks the messages to drop after the
-//! draws. In both cases it picks one message at a time, in intermediate states.
+//! draws. After a crash or an overflow, each pick is a separate action that concerns one message.
 //!
 //! Simpler designs would distort the results. An adversary that picked the messages before the
 //! draws would be weaker. A fixed rule, such as keeping the messages to the first destinations,
@@ -174,8 +174,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         &self.lives[..self.engine.rules.group.len()]
     }
 
-    /// Whether each kind of fault that the setting allows has occurred at least once so far; late starts,
-    /// restarts, partitions and forgeries count as kinds of faults.
+    /// Whether each kind of fault that the setting allows has occurred at least once so far. Late
+    /// starts, restarts, partitions and forged messages also count as faults.
     #[must_use]
     pub fn every_fault_struck(&self) -> bool {
         self.engine.every_fault_struck()
@@ -206,8 +206,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         self.engine.has_classes()
     }
 
-    /// The initial states, with their probabilities: all nodes but the late starters have started,
-    /// and the first requests have been made.
+    /// The initial states, with their probabilities. In these states, all nodes except
+    /// `Setting::latecomers` have started, and `Setting::first_requests` have been made.
     ///
     /// # Errors
     /// When a handler is not deterministic.
@@ -220,13 +220,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     /// which the setting's `stop` predicate holds has no actions.
     ///
     /// # Errors
-    /// When a handler is not deterministic, or depends on an anonymous sender.
+    /// When a handler is not deterministic. Also when a handler depends on a message's sender,
+    /// although `Setting::anonymous_senders` is set.
     pub fn expand(&self, state: &[u8], out: &mut Successors) -> Result<(), WorldError> {
         self.engine.expand(state, out)
     }
 
     /// The equivalence class of an encoded state: the states that differ from it only in the names
-    /// of interchangeable nodes and the order of sets. Without reduction, the state alone.
+    /// of interchangeable nodes and the order of sets.
+    ///
+    /// If the setting is neither `symmetric` nor `unordered`, the class contains only the state
+    /// itself.
     ///
     /// # Errors
     /// When a node's behaviour depends on names, or on the order of a set.
@@ -385,8 +389,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         self.alive().any(|local| local.node.me() == peer)
     }
 
-    /// The messages in flight: the receiver, the sender (unless senders are anonymous), and the
-    /// message. After a crash within a step, the messages of the step count as in flight until the
+    /// The messages in flight, as `(receiver, sender, message)`. The sender is `None` if senders
+    /// are anonymous.
+    ///
+    /// If a node has crashed within a step, that step's messages count as in flight until the
     /// adversary discards them.
     pub fn in_flight(&self) -> impl Iterator<Item = (ModelPeer, Option<ModelPeer>, &X::Message)> {
         let message = |number| self.typed.messages.value(number);

@@ -1,7 +1,7 @@
 //! Plots for papers, in SVG: curves with bands, points with error bars, histograms.
 //!
-//! They are made for print: a light background, generic fonts, and series with different dashes and
-//! marks, which can be distinguished in black and white. They contain no script.
+//! The plots are made for print, with a light background and generic fonts. Each series has its own
+//! dashes and markers, so it is recognisable in black and white. The SVG contains no script.
 
 mod axis;
 mod draw;

@@ -1,11 +1,15 @@
 //! Deterministic discrete-event simulation of up to millions of nodes. The same seed gives the same
 //! bits on every platform.
 //!
-//! It runs the same [nodes](rumormill_core::Node) as the socket driver; their peers are small
-//! integers. There are two timing models ([`Clock`]): unsynchronised periods with latencies, as on
-//! sockets; and lockstep rounds, as in theory. The [network](Network) delays and loses messages.
-//! [Faults](Faults) crash nodes, start others and partition the network, at fixed or random times.
-//! [Observers](Observer) see each step.
+//! The simulator runs the same [nodes](rumormill_core::Node) as a real cluster, but identifies
+//! peers by small integers.
+//!
+//! - The [`Clock`] selects the timing. Nodes are either unsynchronised, as in a real cluster, or
+//!   run in lockstep rounds, as in theoretical models.
+//! - The [network](Network) delays and loses messages.
+//! - [Faults](Faults) crash nodes, start new nodes and partition the network, at fixed or random
+//!   times.
+//! - [Observers](Observer) see each step.
 //!
 //! # Streams of random numbers
 //!
@@ -21,8 +25,9 @@
 //!
 //! So raising the loss rate, for example, does not change the sequence of latencies.
 //!
-//! An experiment that also draws random numbers itself, such as initial views, needs another seed
-//! for them: [`Seeds`](crate::experiments::Seeds) derives any number of seeds from one.
+//! An experiment may need random numbers of its own, for example to choose each node's first
+//! neighbours. It must use a separate seed for them. [`Seeds`](crate::experiments::Seeds) derives
+//! any number of seeds from one master seed.
 
 mod distribution;
 mod driver;
@@ -62,7 +67,8 @@ pub(crate) use rng::{Source, part, seeded, source, unit};
 #[cfg(feature = "stress")]
 pub(crate) use {event_queue::EventQueue, rng::below, slab::Slab};
 
-/// The units of simulated time in one tick.
+/// The number of units of simulated time in one *tick*, the unit in which protocols set their
+/// timers.
 pub const PER_TICK: u64 = 1000;
 
 /// A cluster of nodes in virtual time.
@@ -177,7 +183,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         true
     }
 
-    /// Replaces the view of the node that `view` belongs to, if it is alive.
+    /// Gives a node a new *view*, its list of neighbours. The node is `view.me()`. Does nothing if
+    /// that node has stopped.
     pub(crate) fn set_view(&mut self, view: Neighborhood<u32>) {
         if let Some(member) = self.group.member(view.me()) {
             member.node.neighborhood = view;
@@ -239,7 +246,8 @@ impl<X: Protocol<u32>> Simulation<X> {
                     self.deliver(to, from, message, observer);
                 }
                 Due::Timer { node, deadline } => {
-                    // `None` if the timer was armed again or disarmed since.
+                    // `expire` returns `None` if the timer was re-armed or disarmed after this
+                    // entry was queued.
                     if let Some(timer) = self.driver.expire(deadline) {
                         if let Some(member) = self.group.member(node) {
                             member.timers.disarm(timer);

@@ -1,11 +1,15 @@
-//! Experiments on CYCLON alone.
+//! The catalogue entries for the experiments on CYCLON, a peer sampling protocol.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use rumormill_core::protocols::cyclon::{MAX_LENGTH, Mode};
 
 use super::{BuiltinExperiment, CRASH, Settings, VIEW, in_millionths, latency, nodes, switch};
 use crate::experiments::{Cyclon, Parameter, Start, Turns};
 
-/// [`Turns::Unsynchronised`] has latencies in thousandths of a period.
+/// The number of latency units in a period: [`Turns::Unsynchronised`] takes its latency in
+/// thousandths of a period.
 const LATENCIES: u32 = 1000;
 
 pub(super) fn all() -> Vec<BuiltinExperiment> {

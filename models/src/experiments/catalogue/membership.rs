@@ -1,4 +1,7 @@
-//! Experiments on membership.
+//! The catalogue entries for the experiments on membership and failure detection.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use super::overlays::{network, with_network};
 use super::{BuiltinExperiment, LOSS, below_one, in_millionths, latency, nodes};

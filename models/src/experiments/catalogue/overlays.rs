@@ -1,4 +1,8 @@
-//! Experiments on whole overlays.
+//! The catalogue entries for the experiments on overlays, in which each node knows only a few
+//! peers: joins, churn, partitions and random walks.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use rumormill_core::Bias;
 use rumormill_core::protocols::random_walk::Mode;
@@ -146,7 +150,7 @@ fn partition() -> BuiltinExperiment {
     })
 }
 
-/// The number of nodes on the first side, with at least one node on each side.
+/// The number of nodes on the first side of the partition. Each side gets at least one node.
 fn side(settings: &Settings<'_>) -> u32 {
     let nodes = settings.whole("nodes");
     let side = (settings.number("side") * f64::from(nodes)).round() as u32;

@@ -1,4 +1,7 @@
-//! Experiments on delivery confirmation.
+//! The catalogue entries for the experiments on delivery confirmation.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use rumormill_core::Bias;
 

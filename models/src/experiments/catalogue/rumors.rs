@@ -1,4 +1,7 @@
-//! Experiments on rumors.
+//! The catalogue entries for the experiments on spreading one rumor by gossip or broadcast.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use std::num::NonZeroU16;
 

@@ -1,4 +1,7 @@
-//! Experiments on searches.
+//! The catalogue entries for the experiments on searching an overlay for a replicated item.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use rumormill_core::MAX_FANOUT;
 use rumormill_core::analysis::recall::Limits;

@@ -1,4 +1,7 @@
-//! Experiments on size estimation.
+//! The catalogue entries for the experiments on estimating the size of a cluster.
+//!
+//! Each entry declares the parameters that `rumormill simulate` accepts, and builds the experiment
+//! from their values.
 
 use super::overlays::{network, with_network};
 use super::{BuiltinExperiment, VIEW, nodes};

@@ -1,4 +1,5 @@
-//! The experiment on streams.
+//! The catalogue entry for the experiment on broadcasting a stream of messages. The entry declares
+//! the parameters that `rumormill simulate` accepts, and builds the experiment from their values.
 
 use super::overlays::{network, with_network};
 use super::{BuiltinExperiment, nodes};

@@ -9,15 +9,16 @@ use super::{Conditions, MIXING, OverlayGroup, SPAN};
 use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::Network;
 
-/// Nodes leave and join for some periods. Then a share of them crashes at once, and the others go
-/// on until all views are full again and no link is dead.
+/// Nodes leave and join for some periods. Then a share of the nodes crashes at once. The survivors
+/// run until all views are full again and no link is dead.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayChurn {
     /// The number of nodes at the start, at least 2.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
     pub network: Network,
     /// The churn rate. In each period, each node stops with this probability. New nodes start at
     /// the same average rate.

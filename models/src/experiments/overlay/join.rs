@@ -1,4 +1,6 @@
 //! An experiment on how an overlay forms when all nodes join through the same seed node.
+//!
+//! Each node knows only a few peers, its *view*. The overlay is the graph of all views.
 
 use rumormill_core::Randomness;
 use rumormill_core::protocols::random_walk::{self, Refusal};
@@ -19,7 +21,8 @@ pub struct OverlayJoin {
     pub view: u32,
     /// The number of periods within which the nodes start, from 1 to 100,000.
     pub spread: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
     pub network: Network,
     /// The number of periods that the run continues after the latest possible start.
     pub periods: u32,
@@ -193,7 +196,8 @@ mod tests {
         assert!(receives[0] == 0.0 && receives[5] > receives[45]);
     }
 
-    /// All walks of new nodes begin at the seed.
+    /// Every new node begins its random walks at the seed. So if many nodes start at once, the seed
+    /// runs out of room for walks.
     #[test]
     fn with_many_starts_at_once_some_walks_are_rejected() {
         let few = OverlayJoin { nodes: 5, ..SETTING };

@@ -1,5 +1,7 @@
-//! Measures the reach of leave messages. A *holder* is a node that has the leaving node in its
-//! view; ideally, every holder is told.
+//! Measures how many nodes learn of a graceful leave, for the experiment on churn.
+//!
+//! A node's *view* is its list of neighbours, which need not be mutual. If A has B in its view, A
+//! is a *holder* of B. Ideally, B tells all its holders when it leaves.
 
 use rumormill_core::protocols::neighbor_management::{self as neighbors, Refusal};
 use rumormill_core::stacks::overlay::{Message, Notice, Overlay, Request};
@@ -85,7 +87,8 @@ mod tests {
         assert_eq!(group.observer.forgotten(), Some(0.0));
     }
 
-    /// Before the first pings, a node knows only its own neighbours.
+    /// Before the first pings, a node does not know its holders. So it tells only its own
+    /// neighbours that it leaves.
     #[test]
     fn holders_that_have_not_pinged_are_not_informed() {
         let conditions = Conditions::whole(3, LOSSLESS);

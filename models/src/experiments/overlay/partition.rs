@@ -1,4 +1,7 @@
-//! An overlay on a network that is partitioned for a while.
+//! An experiment on how an overlay recovers from a network partition.
+//!
+//! Each node knows only a few peers, its *view*. The overlay has a *link* from each node to each
+//! peer in its view. A node's *seeds* are the peers through which it joins.
 
 use super::stats::{OverlayStats, curve, until};
 use super::{Conditions, MIXING, OverlayGroup, SPAN};
@@ -7,7 +10,7 @@ use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::{Graph, Network, Partition, Sides};
 
 /// The network is partitioned for some periods. The experiment measures whether the overlay merges
-/// again after it heals.
+/// again after the partition heals.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayPartition {
     /// The number of nodes.
@@ -16,7 +19,8 @@ pub struct OverlayPartition {
     pub side: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
-    /// The network; a period is [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
+    /// The latency and loss of the network. On its time scale, one protocol period lasts
+    /// [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
     pub network: Network,
     /// The number of periods in which the sides are separated, at least 1.
     pub split: u32,
@@ -119,7 +123,8 @@ mod tests {
         assert_eq!(outcome.curves["crossing"].len(), 22);
     }
 
-    /// No view contains a node of the other side any more. But nodes try failed neighbours again.
+    /// After a long partition, no view contains a node of the other side. The sides still
+    /// reconnect, because nodes retry the neighbours that they have removed as failed.
     #[test]
     fn after_a_long_partition_the_halves_reconnect() {
         let outcome = setting(100, 40).run(1);
@@ -136,8 +141,9 @@ mod tests {
         assert!(outcome.get("rejoined").is_some_and(|periods| periods > 0.0));
     }
 
-    /// Four nodes are cut off. A node that has lost all neighbours contacts its seeds at once. The
-    /// others do so after a search for new neighbours has failed.
+    /// Four nodes are cut off. A node that has lost all neighbours contacts its seeds at once. A
+    /// node that still has neighbours contacts its seeds only after a search for new neighbours has
+    /// failed.
     #[test]
     fn a_few_nodes_that_were_cut_off_reconnect() {
         for seed in 0..10 {

@@ -1,4 +1,7 @@
-//! Statistics of an overlay at the end of a period.
+//! Statistics of an overlay, which the overlay experiments record at the end of each period.
+//!
+//! A node's *view* is its list of neighbours, and has a fixed capacity. Each entry is a *link*. A
+//! link is *dead* if its target has stopped.
 
 use rumormill_core::stacks::overlay::Overlay;
 
@@ -12,7 +15,8 @@ pub(super) struct OverlayStats {
     pub(super) dead_links: u64,
     /// The share of all links that are dead.
     pub(super) dead: Option<f64>,
-    /// The share of the fillable view slots that are empty.
+    /// The share of the view slots that are empty. In a small cluster, a view counts as having only
+    /// one slot for each other live node.
     pub(super) missing: Option<f64>,
     /// The share of the views that are as full as they can be.
     pub(super) full: Option<f64>,

@@ -1,5 +1,7 @@
-//! An experiment that checks whether planned floods reach their target *recall*: the share of the
-//! nodes with the item that a search finds.
+//! An experiment that checks the planner of search floods, which chooses a hop limit and a fanout
+//! (*degree*) for a target *recall*.
+//!
+//! If ten nodes hold an item and a search finds seven of them, its recall is 0.7.
 
 use rumormill_core::analysis::recall::{
     Infeasible, Limits, Overlay, Plan, RequiredRecall, needed, plan,

@@ -1,4 +1,7 @@
-//! One search by nodes with fixed views.
+//! Simulates one search for an item, and counts its messages and results for the search
+//! experiments.
+//!
+//! The searching node is the *origin*. Each node has a fixed list of neighbours, its *view*.
 
 use bytes::Bytes;
 use rumormill_core::protocols::search::{Message, Mode, Notice, Request, Search, Settings};
@@ -113,7 +116,8 @@ impl SearchRun {
     }
 }
 
-/// The application of each node answers before the next message arrives.
+/// Counts the messages and results of the search. A queried node that has the item is added to
+/// `answering`, and `simulate` then makes it answer.
 impl Observer<Search<u32>> for SearchRun {
     fn on_send(
         &mut self,

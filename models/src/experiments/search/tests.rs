@@ -1,3 +1,8 @@
+//! Tests of the search experiments, in which one node (the *origin*) looks for a replicated item.
+//!
+//! A *flood* forwards the query from neighbour to neighbour, up to a hop limit. The *recall* is the
+//! number of item holders found, divided by the number of all holders.
+
 use rumormill_core::analysis::recall::{Infeasible, Limits, needed};
 
 use super::*;
@@ -21,8 +26,9 @@ fn figure(outcome: &Outcome, name: &str) -> f64 {
     outcome.get(name).expect("a figure")
 }
 
-/// The number of queries follows from the graph: `d` in the first hop, and `d - 1` for each node
-/// that was reached before the last one.
+/// The number of queries follows from the graph, in which each node has 7 neighbours. The origin
+/// sends 7 queries. Each node that is reached before the last hop forwards the query to its 6 other
+/// neighbours.
 #[test]
 fn a_flood_reaches_all_within_its_hops_and_finds_the_item() {
     for seed in 0..5 {
@@ -75,9 +81,11 @@ fn impossible_clusters_are_refused() {
     assert_eq!(Searches::new(large, FLOOD), Err(Unsearchable::Holders(99_999)));
 }
 
-/// The mean agrees with the expectation within 5 standard errors and a percent, since the recursion
-/// on expected numbers is not exact. By Student's distribution, a false alarm in the ten
-/// comparisons together has a probability below 2e-4. The seeds are fixed.
+/// Compares the means of simulated floods with the analytical model. The tolerance is 5 standard
+/// errors, plus 1 % because the model is only an approximation.
+///
+/// By Student's distribution, correct code fails any of the ten comparisons with a probability
+/// below 2e-4. The seeds are fixed.
 #[test]
 fn simulated_floods_have_the_expected_reach() {
     const RUNS: u64 = 40;
@@ -130,15 +138,18 @@ fn there_is_a_theory_for_floods_on_random_views() {
 
 const PLANNED: SearchSetting = SearchSetting { nodes: 300, view: 15, replicated: 0.2, ..SETTING };
 
-/// The number of runs that find at least `enough` servers.
+/// The number of runs that find at least `enough` nodes with the item.
 fn kept(setting: SearchSetting, mode: Mode, enough: u32, runs: u64) -> u32 {
     let keeps = |seed| setting.search(mode, seed).servers >= enough;
     (0..runs).map(|seed| u32::from(keeps(seed))).sum()
 }
 
-/// A planned flood reaches the target recall with a probability of 0.9 or more. So fewer than 74 of
-/// 100 runs reach it with a probability below 2e-6; for the six cases together, a false alarm has
-/// one below 1e-5. Plans have a reserve of one hop: with two hops less the test fails.
+/// A planned flood must reach the target recall with a probability of at least 0.9. The test
+/// demands 74 successes in 100 runs. Correct code misses that with a probability below 2e-6 per
+/// case, and below 1e-5 in all six cases together.
+///
+/// The test also checks that plans are not wasteful. A plan includes one spare hop, so a flood with
+/// two hops fewer must have fewer than 74 successes.
 #[test]
 #[ignore = "slow; `.ci/full slow` runs it"]
 fn planned_floods_reach_the_recall_as_often_as_wanted() {

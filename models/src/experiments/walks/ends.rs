@@ -34,9 +34,9 @@ impl EndCounter {
         self.coincide += ends.into_values().map(pairs).sum::<u64>();
     }
 
-    /// The excess collision rate: how often two walks of one period end at the same node, divided
-    /// by the rate for uniform samples, minus 1. The estimate is unbiased, so it is 0 on average
-    /// for uniform samples.
+    /// How much more often two walks of one period end at the same node than two uniform samples
+    /// would. For example, 0 means equally often, and 1 means twice as often. The estimate is
+    /// unbiased.
     pub(super) fn excess(&self, nodes: u32) -> f64 {
         self.coincide as f64 * f64::from(nodes) / self.pairs as f64 - 1.0
     }

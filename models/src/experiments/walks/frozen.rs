@@ -147,7 +147,8 @@ mod tests {
 
     const BOTH: [Mode; 2] = [Mode::Plain, Mode::Metropolis];
 
-    /// Directed views of all sizes from 0 to 5. Only the last one is empty.
+    /// The adjacency lists of a directed graph with out-degrees from 0 to 5. Only the last node has
+    /// no neighbours.
     fn uneven() -> Vec<Vec<u32>> {
         let view = |me: u32| (1..=1 + me % 5).map(|step| (me + step * (me + 1)) % 11).collect();
         let mut views: Vec<Vec<u32>> = (0..11).map(view).collect();
@@ -176,7 +177,8 @@ mod tests {
         }
     }
 
-    /// The ends of walks of the first node on fixed views.
+    /// Simulates walks from node 0 with the real protocol, and counts how many end at each node.
+    /// `views` lists the fixed neighbours of each node.
     fn of_machines(views: &[Vec<u32>], mode: Mode, distance: u8, walks: u32) -> Vec<u64> {
         let settings = Settings {
             distance,
@@ -239,8 +241,8 @@ mod tests {
         }
     }
 
-    /// On a star, the centre has three times the degree of the others, and the walk alternates
-    /// between centre and rim forever. Metropolis and Hastings make all ends equally likely.
+    /// The graph is a star with three leaves. A plain walk alternates between the centre and the
+    /// leaves for ever. In Metropolis-Hastings mode, all nodes become equally likely endpoints.
     #[test]
     fn on_symmetric_links_plain_walks_prefer_high_degrees_and_metropolis_does_not() {
         let star = Graph::from_lists(&[vec![1, 2, 3], vec![0], vec![0], vec![0]]);

@@ -210,7 +210,8 @@ mod tests {
         assert_eq!(tails(6, 7, 1.0).1, 0.0);
     }
 
-    /// Where nothing or everything is a hit, the bound is known in closed form.
+    /// If all runs succeed, the lower bound satisfies `low^runs = ALPHA / 2`. If no run succeeds,
+    /// the upper bound is `1 - low`.
     #[test]
     fn the_interval_of_a_share_is_that_of_clopper_and_pearson() {
         for runs in [10, 1000, 100_000] {

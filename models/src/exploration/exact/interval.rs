@@ -38,7 +38,8 @@ pub(super) fn solve(system: &System<Interval>, optimum: Optimum) -> Option<Vec<I
     let mut low = vec![0.0; system.len()];
     let mut high = vec![0.0; system.len()];
     for component in system.components().lists() {
-        // An unknown that is on no cycle depends only on solved ones, so it needs no iteration.
+        // If an unknown is on no cycle, all its dependencies are already solved. So it needs no
+        // iteration.
         if let [unknown] = *component
             && !system.is_loop(unknown)
         {

@@ -1,4 +1,8 @@
-//! The number types of the solvers: rationals, or intervals that provably contain them.
+//! The number types in which the model checker solves equations for probabilities and expected
+//! costs.
+//!
+//! Small systems use exact fractions. Large systems use floating-point intervals that provably
+//! contain the exact value.
 
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -41,7 +45,8 @@ impl Interval {
         if fraction.is_one() {
             return Self { low: 1.0, high: 1.0 };
         }
-        // The conversion may be off by one ulp.
+        // The conversion may be off by one unit in the last place, so widen the interval by two
+        // units on each side.
         let near = fraction.to_f64().unwrap_or(f64::INFINITY);
         Self { low: near.next_down().next_down(), high: near.next_up().next_up() }
     }

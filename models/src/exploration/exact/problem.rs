@@ -79,7 +79,8 @@ impl<'a> Problem<'a> {
         }))
     }
 
-    /// The expected cost until the goal, which is reached with probability 1.
+    /// The expected cost of reaching the goal. The caller must have checked with `is_certain` that
+    /// the goal is reached with probability 1.
     pub(super) fn expected<V: Number>(&self, strategy: Strategy, reward: Reward) -> Option<V> {
         let graph = self.graph;
         let unknowns = if strategy == Strategy::Min {

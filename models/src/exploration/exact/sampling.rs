@@ -28,7 +28,7 @@ pub enum SampleError {
     /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
-    /// The nodes reached a state that the enumeration of draws did not find.
+    /// A random run reached a state that is missing from the explored graph.
     #[error(
         "a random run reached a state that the exploration did not find; pass the complete graph \
          of the same world"
@@ -39,7 +39,8 @@ pub enum SampleError {
     Endless,
 }
 
-/// The results of random runs. Each ended at the goal, or where the goal was unreachable.
+/// The results of random runs. Each run ended either at the goal, or in a state from which the goal
+/// was unreachable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Sample {
     runs: usize,

@@ -1,4 +1,6 @@
-//! The Bellman equations of a Markov decision process.
+//! Builds the Bellman equations of a Markov decision process, for the solvers in `rational` and
+//! `interval`. The solution gives each state a *value*: its probability of reaching a goal, or the
+//! expected cost of doing so.
 //!
 //! In each state, the scheduler has several *choices*. The value of a choice is its cost, plus the
 //! expected value of the next state. The value of a state is the minimum or maximum of its choices'

@@ -122,9 +122,11 @@ impl<'a> Component<'a> {
         constraints.filter(|constraint| !self.visible.contains(constraint)).chain(shown)
     }
 
-    /// The constraints that the walk must still take. Visiting a state makes all its enabled
-    /// constraints due. In a world that forbids starvation, it also makes its armed timers due,
-    /// even if they cannot fire yet.
+    /// The constraints that the walk must still take to be fair.
+    ///
+    /// The walk must take every constraint that is enabled in a state that it visits. If the model
+    /// forbids starvation, the walk must also fire the timers that are armed in these states, even
+    /// if they cannot fire there yet.
     fn unserved(&self, walk: &[u32]) -> HashSet<u32> {
         let due = |&state: &u32| self.fairness.enabled(state).chain(self.fairness.awaited(state));
         let mut constraints: HashSet<u32> = walk
@@ -178,7 +180,8 @@ impl<'a> Component<'a> {
 
     /// A shortest path that ends with a step which satisfies `is_target`. The result omits `from`.
     ///
-    /// Such a path exists, since the component is strongly connected and takes all its constraints.
+    /// Such a path exists: the component is strongly connected, and each outstanding constraint is
+    /// taken by some step inside it.
     fn path(&self, from: u32, is_target: impl Fn(u32, u32) -> bool) -> Vec<u32> {
         let mut before = HashMap::from([(from, None)]);
         let mut queue = VecDeque::from([from]);

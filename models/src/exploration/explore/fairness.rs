@@ -13,7 +13,8 @@
 //! Strong fairness still lets a scheduler starve an event by never enabling it. A
 //! [fair](crate::world::WorldBuilder::fair) world prevents that with three more rules:
 //!
-//! 1. A message that a full network may drop counts as enabled.
+//! 1. If the network is over its capacity, the delivery of each message in flight counts as
+//!    enabled. So the network cannot always drop the same message.
 //! 2. A timer that stays armed must eventually fire, if the scheduler is able to fire it. A timer
 //!    that is cancelled again and again need not fire. For example, a timeout need not expire if a
 //!    reply always cancels it.
@@ -49,9 +50,10 @@ impl<'a> Fairness<'a> {
         Self { graph, fair_world: Some(world) }
     }
 
-    /// Whether a fair run can end in the state. In a hosted world (one that models a cluster
-    /// service with its host), the state may still enable faults, since fairness never forces a
-    /// fault.
+    /// Whether a fair run can end in the state. Normally, this requires that no action is enabled.
+    ///
+    /// In a *hosted* world, the model that `ClusterCheck` builds, a run can also end while faults
+    /// are enabled. Fairness never forces a fault to happen.
     pub(super) fn can_end(self, state: u32) -> bool {
         match self.fair_world.filter(|world| world.is_hosted()) {
             None => self.graph.choices_of(state).is_empty(),
@@ -72,8 +74,8 @@ impl<'a> Fairness<'a> {
         let mut components = EndComponents::new(self.graph, |it| self.graph.can_recur(it));
         let mut pending = components.within(within);
         if self.fair_world.is_some_and(Engine::is_hosted) {
-            // Try the component nearest to the start first. The paths to the others contain faults
-            // that are irrelevant to the violation.
+            // Try the component nearest to the start first. The paths to more distant components
+            // contain faults that are irrelevant to the violation.
             pending.sort_by_cached_key(|component| Reverse(component.iter().copied().min()));
         }
         while let Some(component) = pending.pop() {

@@ -1,4 +1,5 @@
-//! The limits, progress and errors of an exploration.
+//! The resource limits, progress reports and errors of an *exploration*: the model checker's search
+//! through all states of a modelled cluster, the *world*.
 
 use std::cell::Cell;
 use std::fmt;
@@ -125,7 +126,8 @@ pub enum ExploreError {
          `unordered` to false"
     )]
     Distinguishes(&'static str),
-    /// The `stop` predicate differs between equivalent states.
+    /// The world's `stop` predicate, which ends runs, is true in one state and false in another,
+    /// although the search merges the two states.
     #[error(
         "`stop` depends on the names of interchangeable nodes, or on the order of a list that is \
          marked as a set; make it independent of both, or set `symmetric` and `unordered` to \

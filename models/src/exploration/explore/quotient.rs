@@ -1,7 +1,10 @@
-//! Helpers for exploring a reduced world, whose graph has one state for each equivalence class (a
-//! quotient graph).
+//! Helpers for a search that merges equivalent states, such as states that differ only in the names
+//! of interchangeable nodes.
 //!
-//! The reduction is sound only if no predicate distinguishes two states of one class. This module
+//! The resulting *quotient graph* has one state for each equivalence *class*. That state is the
+//! *representative* of the class.
+//!
+//! This reduction is sound only if no predicate distinguishes two states of one class. This module
 //! checks that, merges the transitions into a class, and counts the unreduced states.
 
 use num_traits::CheckedAdd;
@@ -20,7 +23,8 @@ pub(super) struct ClassMarks<'a> {
 
 impl ClassMarks<'_> {
     /// Checks that no predicate changes when two interchangeable nodes of the representative swap
-    /// names. Only the swaps that generate all renamings are tried.
+    /// names. To save time, this tries only a small set of swaps, from which every renaming can be
+    /// composed.
     pub(super) fn check_swapped(&self, query: &Query<'_>) -> Result<(), ExploreError> {
         let others = query.engine.swapped(self.representative)?;
         others.iter().try_for_each(|other| self.check(query, other))
@@ -44,7 +48,8 @@ impl ClassMarks<'_> {
     }
 }
 
-/// Merges the outcomes of one choice that lead to the same class.
+/// Merges the random outcomes of one action that lead to the same class, and adds their
+/// probabilities.
 pub(super) fn merge(outcomes: &mut Vec<(u32, Weight)>) -> Result<(), WorldError> {
     outcomes.sort_unstable_by_key(|(target, _)| *target);
     let mut merged: Vec<(u32, Weight)> = Vec::with_capacity(outcomes.len());

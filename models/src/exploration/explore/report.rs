@@ -1,4 +1,5 @@
-//! Formats a verdict, with its counterexample or witness.
+//! Formats the model checker's verdict on a property, with the run that demonstrates it. That run
+//! is a *counterexample* if the property fails, and a *witness* if it holds.
 
 use std::fmt;
 
@@ -11,7 +12,8 @@ use crate::ModelPeer;
 use crate::property::title;
 use crate::world::{Application, Engine, Evidence, ExecutionError, Listing, World};
 
-/// A verdict with its counterexample or witness, which ends with the states of the nodes.
+/// A printable verdict. It shows the steps of the counterexample or witness, followed by the final
+/// states of the nodes.
 ///
 /// Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -88,7 +90,8 @@ impl Exploration {
         } else if self.engine.is_fair() {
             return Some(verdict.clone());
         }
-        // A verdict that came from `judge` is not in `self.verdicts`, so find its property by name.
+        // A verdict that came from `Exploration::judge` is not in `self.verdicts`, so find its
+        // property by name.
         let by_name = || self.verdicts.iter().position(|it| it.property == verdict.property);
         let index = self.verdicts.iter().position(|it| it == verdict).or_else(by_name)?;
         let fairness = Fairness::without_starvation(&self.graph, &self.engine);

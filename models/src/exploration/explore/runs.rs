@@ -1,4 +1,7 @@
-//! Counterexamples and witnesses, as paths in the graph.
+//! Finds paths in the model checker's state graph, to serve as counterexamples and witnesses.
+//!
+//! In each state, the scheduler picks a *choice*, which leads to one of its *outcomes* at random. A
+//! state without choices is *terminal*.
 
 use std::collections::{HashMap, VecDeque};
 

@@ -1,5 +1,8 @@
 //! Decomposes the state graph into maximal end components: the sets of states in which a scheduler
 //! can keep a run for ever.
+//!
+//! Liveness checks and the probability solver both need them. In each state, the scheduler picks a
+//! *choice*, which leads to one of its *outcomes* at random.
 
 use super::Graph;
 use crate::adjacency::AdjacencyList;

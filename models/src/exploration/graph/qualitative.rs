@@ -1,4 +1,6 @@
-//! Qualitative reachability: the states where the goal has probability 0 or 1.
+//! Finds the states from which a set of *goal* states is reached with probability 0 or 1. This
+//! needs only graph searches, and no arithmetic. Liveness checks and the probability solver use the
+//! results.
 //!
 //! In each state, an *adversary* picks one of the state's *choices*, and random *draws* then decide
 //! which of the choice's targets comes next. A state without choices is terminal: the run stays
@@ -46,9 +48,9 @@ pub(crate) fn can_avoid_by(
     goal: &[bool],
     allowed: impl Fn(usize) -> bool,
 ) -> States {
-    // Begin with all states outside the goal, and remove those that cannot avoid it. A choice is
-    // ruled out if it can lead to the goal or to a removed state. A state is removed once all its
-    // choices are ruled out.
+    // Begin with all states outside the goal, and remove the states that cannot avoid the goal. A
+    // choice is ruled out if it can lead to the goal or to a removed state. A state is removed once
+    // all its choices are ruled out.
     let mut ruled_out: Vec<bool> = (0..graph.choices()).map(|choice| !allowed(choice)).collect();
     let open_choices =
         |state| graph.choices_of(state).filter(|&choice| !ruled_out[choice]).count() as u32;

@@ -1,4 +1,5 @@
-//! The set of visited states, as bytes.
+//! The set of states that the model checker has visited. Each state is stored as its encoded bytes,
+//! and identified by a number.
 
 use std::hash::BuildHasher;
 

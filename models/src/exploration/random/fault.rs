@@ -1,4 +1,5 @@
-//! The kinds of faults that a run selects and counts.
+//! The kinds of faults in random runs of a *world* (a model of a cluster). Each run enables some of
+//! these kinds, and the summary counts how often each occurred.
 
 use std::fmt;
 
@@ -12,7 +13,7 @@ pub enum FaultKind {
     Duplication,
     /// The network splits in two.
     Partition,
-    /// A node crashes, between two steps or within one.
+    /// A node crashes, either between two events or while it handles an event.
     Crash,
     /// A crashed node restarts.
     Restart,

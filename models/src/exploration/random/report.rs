@@ -1,4 +1,5 @@
-//! The results of a random check.
+//! The results of a `RandomCheck`, which tests properties in random runs of a *world* (a model of a
+//! cluster).
 
 use std::fmt;
 
@@ -165,7 +166,7 @@ pub enum Failure {
     /// No properties, or too many.
     #[error("a check has 1 to {MAX_PROPERTIES} properties, not {0}")]
     Properties(usize),
-    /// The property of this name bounds a probability.
+    /// The property of this name requires a minimum probability, which random runs cannot decide.
     #[error("`{0}` bounds a probability, which no single run can refute; check it with `explore`")]
     Probability(&'static str),
     /// The world uses `Scheduler::Lockstep`, which leaves a random run no choices to make.

@@ -1,4 +1,7 @@
-//! Executes one random or scripted run, and checks its properties.
+//! Executes one run of a modelled cluster for `RandomCheck`, and checks its properties.
+//!
+//! The actions are either random, or follow a *script* of recorded steps. Scripts are used to
+//! shrink a failing run.
 //!
 //! A run has a *fault phase*, and then a fault-free *settling phase* in which the liveness
 //! properties must come to hold.

@@ -122,7 +122,7 @@ impl Shrinking<'_> {
         }
     }
 
-    /// Tries to delete each stretch of this length, from the last to the first.
+    /// Tries to delete each range of `length` consecutive steps, beginning at the end of the run.
     fn delete_stretches(&mut self, length: usize) -> Result<(), Failure> {
         // Try short ranges at every offset. A few adjacent steps may be deletable only together,
         // and such a group can begin anywhere.
@@ -133,7 +133,8 @@ impl Shrinking<'_> {
         Ok(())
     }
 
-    /// Tries to replace each crash within a step by a crash between steps, the last crash first.
+    /// Simplifies the crashes that interrupt a node in the middle of a step. Tries to replace each
+    /// by a crash between two steps, beginning at the end of the run.
     fn simpler_crashes(&mut self) -> Result<(), Failure> {
         for index in (0..self.best.cause().len()).rev() {
             if let Some(crash) = self.best.cause().get(index).and_then(Step::crash_between_steps) {

@@ -1,10 +1,15 @@
-//! The faults of one run: which kinds occur, how often, and for how long.
+//! Chooses the faults of one random run of a modelled cluster: which kinds occur, how often, and
+//! for how long.
+//!
+//! Each action of a run has a *source*. The scheduler delivers messages and fires timers, the
+//! application makes requests, and each kind of fault is a source of its own.
 //!
 //! Each run disables some kinds of faults (swarm testing), because one kind can hide the bugs that
 //! another would reveal. For example, no queue fills up under heavy loss.
 //!
 //! The mean interval between faults is a power of two, from two steps up to the length of the run.
-//! Long intervals keep a small fault budget from always being spent at the start.
+//! Long intervals matter if the model allows only a few faults. Without them, those faults would
+//! always occur at the start of the run.
 
 use rumormill_core::Randomness;
 
@@ -18,8 +23,8 @@ pub(super) struct Swarm {
     /// The enabled sources besides the scheduler, each with the mean number of steps between its
     /// actions.
     rates: Vec<(Source, u32)>,
-    /// A message that would cross a partition heals it with probability `1 / healing`, and is lost
-    /// otherwise.
+    /// Controls how long partitions last. Whenever a message is about to cross a partition, the
+    /// partition heals with probability `1 / healing`. Otherwise the message is lost.
     healing: u32,
 }
 
@@ -81,7 +86,8 @@ pub(super) fn one_of<T: Copy>(list: &[T], random: &mut dyn Randomness) -> Option
     list.get(below(list.len() as u32, random) as usize).copied()
 }
 
-/// One of 2, 4, 8, … up to `most`. The small ones are more likely, since many runs end early by themselves.
+/// Draws one of 2, 4, 8, … up to `most`. Small values are more likely, since many runs end after
+/// only a few steps.
 fn power_of_two(most: u32, random: &mut dyn Randomness) -> u32 {
     let exponents = most.max(2).ilog2();
     let exponents = if one_in(2, random) { exponents } else { exponents.min(3) };

@@ -10,8 +10,8 @@
 //! this crate's own graph algorithms.
 //!
 //! Pairing each state with a saved one can square the number of states. To limit this, states are
-//! ordered by their bytes, and a run may visit only smaller states after saving one. Every cycle is
-//! still found, by saving its greatest state.
+//! ordered by their bytes, and a run that has saved a state may not visit a greater state. Every
+//! cycle is still found, by saving its greatest state.
 
 use stateright::{Checker, Model, Property};
 

@@ -1,4 +1,7 @@
-//! The modelled application, which observes the effects of the nodes and can make requests.
+//! The model checker's stand-in for the application that uses a protocol.
+//!
+//! The application observes each node's *effects*: sent messages, timer changes and notices. It can
+//! record them for properties to inspect, and respond with requests.
 
 use std::fmt::Debug;
 use std::hash::Hash;

@@ -1,4 +1,8 @@
-//! The costs of actions: rounds, messages and steps.
+//! The costs of the model's actions, counted in rounds, messages and steps. The module `exact` uses
+//! them to compute the expected cost of reaching a goal.
+//!
+//! A *step* is one node's handling of one event. An action can have several random *outcomes*, so
+//! its cost is an expected value.
 
 use std::fmt;
 

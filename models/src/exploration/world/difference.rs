@@ -6,7 +6,8 @@ use std::fmt::Debug;
 use super::machines::{Machines, Value};
 use crate::{ModelPeer, Weight};
 
-/// The outcomes of a step: the local state and the sent messages, with their probability.
+/// The possible outcomes of a node's step. Each key is the node's new state and the messages that
+/// it sent, as interned numbers. Each value is the probability of that outcome.
 pub(super) type Results = BTreeMap<(u32, Vec<(ModelPeer, u32)>), Weight>;
 
 /// The first part in which two values of one type differ.

@@ -1,4 +1,4 @@
-//! The errors of building and exploring a world.
+//! The errors of building and exploring a *world*, the model checker's model of a cluster.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -80,7 +80,8 @@ pub enum WorldError {
         /// The cause.
         error: DrawError,
     },
-    /// Senders are anonymous, but a handler depends on them.
+    /// `Setting::anonymous_senders` is set, but a handler's behaviour depends on the sender of a
+    /// message.
     #[error(
         "node {node} acts differently for different senders; set `anonymous_senders` to false{}",
         details(WorldError::SenderMatters { node: *node })
@@ -95,7 +96,9 @@ pub enum WorldError {
          common requests in `on_start`, or set `symmetric` to false"
     )]
     NobodyAlike,
-    /// Senders are anonymous, but [`Prompt`](super::Scheduler::Prompt) or partitions need them.
+    /// `Setting::anonymous_senders` is combined with partitions or with the
+    /// [`Prompt`](super::Scheduler::Prompt) scheduler. Both need to know the sender of each
+    /// message.
     #[error(
         "Scheduler::Prompt and partitions depend on the senders of messages; set \
          `anonymous_senders` to false"
@@ -143,7 +146,8 @@ pub enum WorldError {
 }
 
 thread_local! {
-    /// The thread's latest error with details. The error itself is `Copy` and cannot hold them.
+    /// The thread's latest error that has details, together with their text. `WorldError` is
+    /// `Copy`, so it cannot hold the text itself.
     static DETAILS: RefCell<Option<(WorldError, String)>> = const { RefCell::new(None) };
 }
 

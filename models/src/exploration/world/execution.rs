@@ -1,4 +1,7 @@
-//! Counterexamples and witnesses, as numbered lines and as replayable traces.
+//! Runs of a *world* (a model of a cluster), as numbered lines and as replayable traces.
+//!
+//! A *counterexample* is a run that violates a property. A *witness* is a run that shows that a
+//! desired state is reachable.
 
 use std::borrow::Cow;
 
@@ -41,7 +44,8 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
         Ok(world.with_typed(|typed| typed.resolve_execution(&execution))?)
     }
 
-    /// An execution through these equivalence classes, each given by its representative.
+    /// Builds an execution from the result of a search that merged equivalent states. Each entry of
+    /// `classes` is the state that the search stored for one class of equivalent states.
     pub(crate) fn through<A: Application<X>>(
         world: &World<X, A>,
         classes: &[&[u8]],
@@ -99,7 +103,8 @@ pub(super) fn trace_of<X: Protocol<ModelPeer>>(
         Record::Begin(Cow::Borrowed(node)).write(&mut trace);
     }
     for step in scenes {
-        // A node that crashed within a step has no state after it.
+        // Skip a step during which the node crashed (`torn`). The trace records only steps that
+        // were completed.
         let ExecutionStep::Acted { node, handled, torn: false, .. } = step else { continue };
         let number = beginning.iter().position(|other| other.me() == *node);
         let Some(node) = number.map(|number| number as u32) else { continue };

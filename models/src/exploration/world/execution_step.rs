@@ -1,4 +1,6 @@
-//! The steps of an execution, with their actual messages, effects and random draws.
+//! The steps of a run that the model checker reports, such as a counterexample. The search refers
+//! to values by interned numbers, but these steps hold the actual messages, effects and random
+//! draws.
 
 use rumormill_core::Protocol;
 

@@ -1,8 +1,14 @@
-//! The transition relation of a world: the enabled actions of a state, and their outcomes.
+//! The transition relation of a *world* (a model of a cluster): the enabled actions of a state, and
+//! their outcomes.
 //!
-//! An *action* is a choice of the scheduler, or of the *adversary*, which injects faults within its
-//! *budgets*. An *outcome* is one random result of an action. A step is *torn* if its node crashes
-//! during it. A `Flight` is a message in flight, and `local` is the interned state of one node.
+//! This file uses the following terms:
+//!
+//! - The *scheduler* orders the events. The *adversary* injects faults, and has a *budget* for each
+//!   kind of fault.
+//! - An *action* is a choice of the scheduler or the adversary.
+//! - An *outcome* is one random result of an action.
+//! - A step is *torn* if its node crashes during it.
+//! - A `Flight` is a message in flight, and `local` is the interned state of one node.
 //!
 //! In a timed world, deadlines are relative and count down in ticks. With absolute time, no state
 //! would ever repeat. A tick is an action, and is enabled only when no timer must fire and no
@@ -632,7 +638,8 @@ impl Expansion<'_> {
             let me = self.steps.summary(outcome.local).me;
             self.rules.write((me, outcome), (weight, base, None), &mut self.steps.tally, self.out);
         }
-        // The messages of a torn step are counted when they are sent.
+        // Do not count the messages of a torn step here. `torn_messages` counts each message that
+        // the adversary lets out.
         let cost = if action.torn { &Cost::STEP } else { &outcomes.cost };
         self.out.add_cost(weight, cost)
     }

@@ -12,7 +12,8 @@ use super::successors::Choice;
 use super::{Fault, NodeInput, Partition, Rules, Scheduler, State, Successors, WorldError};
 use crate::ModelPeer;
 
-/// An [`ExecutionStep`](super::ExecutionStep) of interned values.
+/// An [`ExecutionStep`](super::ExecutionStep) that refers to states and messages by their interned
+/// numbers.
 #[derive(Clone, Debug)]
 pub(super) enum InternedStep {
     Acted(Acted),
@@ -38,13 +39,14 @@ pub(super) struct Acted {
     /// The input that the node handled. A message has a concrete sender here, even if senders are
     /// anonymous.
     pub(super) input: NodeInput,
-    /// The neighbours that the failure detector reported for this step. Only models of a hosted
-    /// cluster service set this.
+    /// The neighbours that the failure detector reported for this step. Only the models of
+    /// `ClusterCheck` have a failure detector, and set this.
     pub(super) view: Option<PeerList>,
     pub(super) outcome: Outcome,
-    /// The seed of the step's random numbers, if the step comes from a random run. Exhaustive
-    /// exploration has no seed. It finds the numbers by trying all of them until one sequence gives
-    /// `outcome`.
+    /// The seed of the step's random numbers, if the step comes from a random run.
+    ///
+    /// A step from an exhaustive search has no seed. Its random numbers are recovered by trying
+    /// every sequence until one gives `outcome`.
     pub(super) seed: Option<u64>,
     pub(super) copied: bool,
     pub(super) torn: bool,
@@ -120,7 +122,7 @@ impl Rules {
         }))
     }
 
-    /// The steps of all timers that can leave the state as it is.
+    /// Returns a step for each timer that can fire without changing the state.
     pub(super) fn explain_idle_timers(
         &self,
         steps: &mut Steps,

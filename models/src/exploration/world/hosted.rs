@@ -18,11 +18,17 @@
 //! Liveness checks assume that the failure detector is eventually right, although messages may be
 //! lost for ever. A view is *correct* if it lists exactly the other running nodes. A state is
 //! [*settled*](Hosting::is_settled) if every node has started, all views are correct, and no
-//! further request can be made. A run refutes a liveness property only if, from some point on, it
-//! stays in settled states and uses only correct views.
+//! further request can be made.
 //!
-//! The general explorer builds the state graph from [`moves`], under a bound on the messages in flight. For safety
-//! properties, [`unbounded`] needs no such bound, and [`random_walk`] samples worlds that are too large for both.
+//! So a counterexample to a liveness property must eventually stay in settled states. From then on,
+//! its steps must use only correct views.
+//!
+//! Three searches use this model:
+//!
+//! - The general explorer builds the state graph from the actions in [`moves`]. It needs a bound on
+//!   the messages in flight.
+//! - [`unbounded`] needs no such bound, but checks only safety properties.
+//! - [`random_walk`] samples worlds that are too large to search exhaustively.
 
 mod calls;
 pub(crate) mod detector;

@@ -1,4 +1,5 @@
-//! An execution as text, with the states of its nodes.
+//! Formats a run of the model, such as a counterexample, for the model checker's reports. The text
+//! lists the steps and the final states of the nodes.
 //!
 //! *Caveats* warn that a counterexample may be an artefact of the model. For example, it may
 //! disappear in the *fair world*: the same model with a scheduler that starves no message, timer or
@@ -90,8 +91,8 @@ impl Engine {
         evidence: Evidence,
     ) -> Result<Vec<String>, WorldError> {
         let steps = self.render_steps(&execution.happened)?;
-        // A model of a hosted cluster service cannot starve timers, because its timers never wait
-        // for messages.
+        // Look for starved timers only in models that are not built by `ClusterCheck`. In its
+        // *hosted* models, timers never wait for messages, and so cannot be starved.
         let cycle = execution.back_to.filter(|_| !self.is_hosted());
         let starved = cycle.map_or(Vec::new(), |index| starved_timers(&steps, index));
         // A message that the full network drops normally gets a caveat. Omit it if the model allows

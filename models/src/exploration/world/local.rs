@@ -1,4 +1,5 @@
-//! The local state of a node.
+//! The *local state* of one node in the model checker. A state of the whole model has one local
+//! state for each node, besides the messages in flight.
 
 use rumormill_core::{Node, Protocol, as_set};
 use serde::de::DeserializeOwned;

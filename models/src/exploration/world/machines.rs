@@ -128,7 +128,7 @@ pub(super) struct LocalSummary {
     /// The armed timers with interned keys, in the same order as in `Local::timers`.
     pub(super) timers: Vec<Armed<u32>>,
     /// A bit for each *call* that the node has answered. A call is a request whose caller waits for
-    /// an answer. Only models of a hosted cluster service have calls.
+    /// an answer. Only the models of `ClusterCheck` have calls.
     pub(super) answered: u32,
 }
 

@@ -1,11 +1,13 @@
-//! Partitions of the network.
+//! Network partitions in the model checker. A partition splits the nodes into two sides, and drops
+//! the messages between the sides.
 //!
 //! Nodes notice a partition only by the messages that it drops. So a partition begins with the
 //! first dropped message, and heals with the first message that crosses it again. Separate actions
 //! for splitting and healing would give the same runs, with more states.
 //!
-//! A strongly fair scheduler eventually delivers a message that is sent again and again, and
-//! thereby heals the partition.
+//! Liveness checks can assume strong fairness: a message that is sent again and again is eventually
+//! delivered. That delivery heals the partition, so a partition cannot block such a message for
+//! ever.
 
 use std::fmt;
 
@@ -85,7 +87,8 @@ impl State {
         self.remove(flight);
     }
 
-    /// Drops the message. This spends from the loss budget, unless the partition drops it.
+    /// Drops the message. The loss counts against the allowed number of losses only if no partition
+    /// separates the sender from the receiver.
     pub(super) fn lose(&mut self, flight: Flight) {
         if !self.partition.cuts(flight) {
             self.left.losses = self.left.losses.saturating_sub(1);

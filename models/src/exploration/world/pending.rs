@@ -44,9 +44,10 @@ impl Engine {
         awaited
     }
 
-    /// Whether a fair run must eventually leave this state, because a request to a running node is
-    /// still to be made. In a hosted world, it must also do so if a node has never started or a
-    /// view is wrong.
+    /// Whether a fair run must eventually leave this state. That is the case while a request to a
+    /// running node has yet to be made.
+    ///
+    /// In a hosted world, it is also the case while a node has never started, or a view is wrong.
     pub(crate) fn is_unsettled(&self, state: &[u8]) -> bool {
         let (state, steps) = (self.decoded(state), self.steps());
         if let Some(hosting) = &self.rules.hosting {

@@ -1,8 +1,9 @@
-//! Reconstructs the steps of an execution from its states.
+//! Reconstructs the steps of a run, such as a counterexample, from its states. The model checker's
+//! search records only the states.
 //!
 //! Under symmetry reduction, the search records only *classes* of equivalent states, each given by
 //! one *representative*. The representatives may not form a run. So this module first picks one
-//! state from each class, such that each is a successor of the one before.
+//! state from each class, such that each picked state is a successor of the previous one.
 
 use rumormill_core::trace::Title;
 
@@ -27,7 +28,7 @@ pub enum ExecutionError {
     Empty,
 }
 
-/// An execution of interned values.
+/// An execution that refers to node states and messages by their interned numbers.
 pub(super) struct InternedExecution {
     /// For each incarnation, its local state before its start and after its last step. The original
     /// nodes are listed before the restarted ones.

@@ -1,5 +1,5 @@
-//! Converts the steps of an execution to text. The result does not depend on the protocol's types,
-//! so the code that prints and draws it is compiled only once.
+//! Converts the steps of a model-checked run to text. The result does not depend on the protocol's
+//! types, so the code that prints and draws it is compiled only once.
 
 use std::fmt::{Debug, Write as _};
 
@@ -38,7 +38,8 @@ pub(crate) struct Acted {
 /// One event that a node handled, with the handler's draws and effects.
 pub(crate) struct Step {
     pub(crate) cause: Cause,
-    /// The view that a hosted node was given for this event.
+    /// The peers that the node believed to be running during this event. Only the models of
+    /// `ClusterCheck` set this.
     view: Option<PeerList>,
     draws: Vec<Draw>,
     pub(crate) effects: Vec<RenderedEffect>,
@@ -80,8 +81,11 @@ impl RenderedStep {
     }
 
     /// Adds details that an [`ExecutionStep`] does not record, such as the partition that caused a
-    /// loss. A hosted node gets its views and view changes as internal requests; they are shown as
-    /// views and changes instead.
+    /// loss.
+    ///
+    /// The models of `ClusterCheck` pass the failure detector's reports to a node as internal
+    /// requests. This function replaces each such request by the peer list or the change that it
+    /// carries.
     pub(super) fn with_details(self, happened: &InternedStep) -> Self {
         match (self, happened) {
             (Self::Lost(envelope), &InternedStep::CutOff(_, partition)) => {

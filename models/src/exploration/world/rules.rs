@@ -23,12 +23,13 @@ pub(super) struct Rules {
     pub(super) scheduler: Scheduler,
     /// Whether fairness rules out starvation.
     pub(super) is_fair: bool,
-    /// Present in a hosted world, which has transition rules of its own.
+    /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module
+    /// `hosted` provides the transitions.
     pub(super) hosting: Option<Hosting>,
     pub(super) faults: Faults,
-    /// The receivers of the first requests.
+    /// The node that gets each of `Setting::first_requests`.
     pub(super) first_requests: Vec<ModelPeer>,
-    /// The receivers of the other requests.
+    /// The node that gets each of `Setting::requests`.
     pub(super) requests: Vec<ModelPeer>,
     pub(super) forgeries: Vec<Flight>,
     pub(super) anonymous_senders: bool,
@@ -53,8 +54,9 @@ impl Rules {
         self.lives().filter(move |peer| peer.place() != me.place())
     }
 
-    /// Replaces an anonymous sender in the input with a concrete one, since a handler needs a
-    /// sender. Any other node will do.
+    /// Fills in the sender of a message, if the model has omitted it (`anonymous_senders`). A
+    /// handler needs a sender as an argument. Any other node will do, since the handler must then
+    /// ignore the sender.
     pub(super) fn with_sender(&self, me: ModelPeer, input: NodeInput) -> NodeInput {
         match input {
             NodeInput::Message { from: ANONYMOUS, message } => {

@@ -1,4 +1,7 @@
-//! Executes one step of a node, including the requests that its application makes in it.
+//! Executes one step of a node in the model checker.
+//!
+//! A step begins with one event, such as a message. The modelled application may respond to the
+//! node's output with requests, which the node handles within the same step.
 
 use rumormill_core::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorder, Ticks};
 
@@ -13,7 +16,7 @@ use crate::lists::mapped;
 pub struct Handled<X: Protocol<ModelPeer>> {
     /// The event.
     pub event: Event<ModelPeer, X>,
-    /// The draws of the handler.
+    /// The random choices that the handler made.
     pub draws: Vec<Draw>,
     /// The effects of the handler.
     pub effects: Vec<Effect<'static, ModelPeer, X>>,

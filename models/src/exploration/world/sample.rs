@@ -1,6 +1,7 @@
-//! Samples one outcome of an action, using a real random source for handlers and faults. It
-//! bypasses the computed probabilities and the step cache, so that sampled runs can cross-check
-//! them.
+//! Executes one action of the model, using a real random source for handlers and faults.
+//!
+//! The exhaustive search instead enumerates all outcomes of an action, and caches them with their
+//! probabilities. This module uses none of those results, so sampled runs can cross-check them.
 
 use std::ops::AddAssign;
 
@@ -190,7 +191,8 @@ impl Sampler<'_> {
         Ok(())
     }
 
-    /// A round in lockstep: the timers, then the messages in waves.
+    /// Runs one round of the lockstep scheduler. All timers fire first. The messages then arrive in
+    /// *waves*, where the replies to one wave form the next.
     fn round(&mut self) -> Result<(), WorldError> {
         let mut due = self.rules.opening(self.steps, &mut self.state);
         while !due.is_empty() {

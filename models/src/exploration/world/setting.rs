@@ -1,4 +1,8 @@
-//! The configuration of a world: nodes, scheduler, faults and requests.
+//! The configuration of a *world* (a model of a cluster): its nodes, scheduler, faults and
+//! requests.
+//!
+//! Where the docs say that an *adversary* chooses something, the model checker tries every possible
+//! choice.
 
 use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
@@ -26,7 +30,7 @@ pub enum Scheduler {
     /// `Ord`. For example, if `Pull` sorts before `Push`, a node answers all pulls before a push
     /// changes its state.
     Lockstep,
-    /// Any armed timer and any message, in any order, forever.
+    /// At any time, any armed timer may fire and any message in flight may arrive.
     Asynchronous {
         /// The maximum number of messages in flight. If a step exceeds it, an adversary immediately
         /// chooses which messages to drop, old or new.
@@ -45,8 +49,8 @@ pub enum Scheduler {
     /// wait for messages between other nodes, such as a forwarded walk. If a message is duplicated,
     /// they wait for its last copy.
     Prompt {
-        /// A timer fires only while fewer messages than this are in flight. The messages of one step may
-        /// exceed it.
+        /// A timer fires only while fewer messages than this are in flight. This is not a hard
+        /// limit: a step may send enough messages to exceed it.
         in_flight: usize,
     },
     /// Time passes in ticks, the same for all nodes. Events of the same tick come in any order.
@@ -69,11 +73,12 @@ pub enum Fault {
     /// Never.
     #[default]
     Never,
-    /// When an adversary chooses, at most this many times in total. The limit is [`MAX_BUDGET`].
+    /// The fault occurs whenever the adversary chooses, but at most this many times in total. The
+    /// limit is [`MAX_BUDGET`].
     AtMost(u8),
-    /// When an adversary chooses, any number of times.
+    /// The fault occurs whenever the adversary chooses, any number of times.
     Unlimited,
-    /// At each opportunity with this probability, independently.
+    /// The fault occurs independently at each opportunity, with this probability.
     Chance(Bias),
 }
 
@@ -185,8 +190,8 @@ pub struct Setting<X: Protocol<ModelPeer>, A: Application<X>> {
     /// cluster. An adversary may deliver each one to the receiver's current incarnation, at any
     /// time and any number of times. The checker does not invent messages, so list all that matter.
     pub forgeries: Vec<(ModelPeer, ModelPeer, X::Message)>,
-    /// Whether to forget the senders of messages in flight, which merges states. The checker
-    /// verifies on every step that the handlers ignore them.
+    /// Whether to omit the senders of messages in flight. States that differ only in these senders
+    /// are then merged. The checker verifies on every step that the handlers ignore the sender.
     pub anonymous_senders: bool,
     /// Symmetry reduction: whether to merge states that differ only in the names of interchangeable
     /// nodes.

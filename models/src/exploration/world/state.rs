@@ -1,4 +1,8 @@
-//! The states of a world, and their encoding.
+//! The global states of a *world* (a model of a cluster), and the compact encoding in which the
+//! model checker stores them.
+//!
+//! An *adversary* injects the faults. It has a *budget* for each kind of fault, which is part of
+//! the state.
 
 use super::{NodeInput, Partition};
 use crate::ModelPeer;

@@ -1,8 +1,8 @@
-//! Memoised steps of single nodes.
+//! The model checker's cache of *steps*. In a step, one node handles one input.
 //!
-//! Many states of a world share the same local state of a node. So the outcomes of each pair of
-//! local state and input are computed once, and then looked up. A step has several outcomes if its
-//! handler makes random *draws*.
+//! The same state of one node, its *local state*, occurs in many states of the modelled cluster
+//! (the *world*). So the outcomes of each pair of local state and input are computed once, and then
+//! looked up. A step has several outcomes if its handler makes random *draws*.
 //!
 //! A *hosted* node models a cluster member that runs a user's protocol. It gets its *view* of the
 //! running peers from a modelled failure detector.
@@ -76,7 +76,8 @@ pub(crate) struct Outcomes {
     list: Vec<Outcome>,
     /// The cost of the step.
     pub(super) cost: Cost,
-    /// Whether a hosted node may have looked at its view, for any of the draws.
+    /// Whether a hosted node may have read its view in at least one outcome. If not, the step need
+    /// not be tried with other views.
     pub(super) reads_view: bool,
 }
 

@@ -113,7 +113,8 @@ impl Successors {
     }
 
     /// Like [`close`](Self::close), with a given cost.
-    // Without inlining, passing the action through memory takes as long as the function itself.
+    // Inlining matters here. Otherwise, passing `action` through memory would take as long as the
+    // rest of the function.
     #[inline(always)]
     pub(super) fn close_at(
         &mut self,

@@ -64,7 +64,8 @@ impl Symmetry {
         if arrangements(&kinds) == 1 { Err(WorldError::NobodyAlike) } else { Ok(Self { kinds }) }
     }
 
-    /// Swaps that generate all renamings of interchangeable nodes.
+    /// A small set of swaps from which every renaming of interchangeable nodes can be composed.
+    /// Each swap pairs a node with the lowest node of its kind.
     fn generators(&self) -> impl Iterator<Item = Swap> {
         let kinds = self.kinds.iter().enumerate();
         kinds.map(|(node, &kind)| Swap(kind, node as u8)).filter(|swap| swap.0 != swap.1)
@@ -115,7 +116,7 @@ impl Rules {
         Ok(Class { representative: representative.into(), size: 1 })
     }
 
-    /// Applies each generating swap to the state, and encodes the results.
+    /// Applies each swap of `Symmetry::generators` to a copy of the state, and encodes the results.
     pub(super) fn swapped(
         &self,
         steps: &mut Steps,

@@ -1,5 +1,7 @@
-//! The part of a world that is generic over the protocol. It holds the values behind the interned
-//! numbers, and runs the handlers on them.
+//! The part of a *world* (a model of a cluster) that is generic over the protocol.
+//!
+//! The rest of the model checker refers to node states, messages and timers by interned numbers.
+//! This module holds the values behind these numbers, and runs the protocol's handlers on them.
 
 use std::cell::Cell;
 use std::cmp::Ordering;
@@ -370,8 +372,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
     fn render_step(&mut self, happened: &InternedStep) -> Result<RenderedStep, WorldError> {
         let mut step = RenderedStep::of(&self.resolve_step(happened)?).with_details(happened);
         if let (RenderedStep::Acted(acted), Some(_)) = (&mut step, &self.host) {
-            // Show only the first event. The others are internal requests that record the answers
-            // to calls.
+            // Show only the first event. The later events are internal requests, by which
+            // `HostedNode` records the protocol's answers.
             acted.steps.truncate(1);
         }
         Ok(step)

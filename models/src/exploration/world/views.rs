@@ -1,5 +1,8 @@
-//! The cache of [`Snapshot::of_each`](super::Snapshot::of_each), which lives as long as the world.
-//! A *view* here is any value that a property derives from a local state, not a list of peers.
+//! The cache behind [`Snapshot::of_each`](super::Snapshot::of_each). The cache lives as long as the
+//! model.
+//!
+//! In this file, a *view* is any value that a property derives from the state of one node (a *local
+//! state*). It is unrelated to a node's view of its peers.
 
 use std::any::{Any, TypeId};
 use std::cell::RefCell;

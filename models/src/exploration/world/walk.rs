@@ -98,8 +98,9 @@ impl Walk {
         stop.is_some_and(|stop| stop(&self.engine.steps().machines, &self.state))
     }
 
-    /// Whether the fate of messages must be decided before anything else happens: after a crash within a
-    /// step, or in a network that is too full.
+    /// Whether the run must decide which messages survive before anything else can happen. That is
+    /// the case after a node has crashed in the middle of a step, and while the network is over its
+    /// capacity.
     pub(crate) fn is_interrupted(&self) -> bool {
         !self.state.torn.is_empty() || self.engine.rules.is_overfull(&self.state)
     }

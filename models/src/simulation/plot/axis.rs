@@ -1,4 +1,4 @@
-//! The scales of axes, and their ticks.
+//! The axes of a plot: maps values to coordinates, and chooses and labels the tick marks.
 
 /// The scale of an axis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

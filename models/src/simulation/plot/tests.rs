@@ -21,7 +21,8 @@ fn plot(shapes: impl IntoIterator<Item = Shape>) -> Plot {
     }
 }
 
-/// Parses the plot. All points are inside the drawing, and all numbers are finite.
+/// Renders the plot and returns its SVG. Asserts that the SVG parses, that all points lie inside
+/// the drawing, and that all numbers are finite.
 fn read(plot: &Plot) -> String {
     let svg = plot.svg();
     let document = Document::parse(&svg).unwrap_or_else(|error| panic!("{error}: {svg}"));
@@ -82,7 +83,8 @@ fn long_titles_are_broken_into_lines_that_fit() {
         let (Some(x), Some(y)) = (text.attribute("x"), text.attribute("y")) else { continue };
         let (line, is_bold) =
             (text.text().expect("words"), text.attribute("font-weight").is_some());
-        // A bold letter of DejaVu Sans has 0.57 of its size on average, and another one 0.5.
+        // In DejaVu Sans, the average letter is 0.5 times as wide as the font size, or 0.57 times
+        // in bold. The font sizes here are 13 and, for bold text, 15.
         let letter = if is_bold { 15.0 * 0.57 } else { 13.0 * 0.5 };
         if text.attribute("text-anchor").is_none() {
             assert!(left + number(x) + letter * line.chars().count() as f64 <= width, "{line}");

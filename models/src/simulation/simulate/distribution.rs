@@ -1,4 +1,4 @@
-//! The distribution of small numbers.
+//! Histograms of small integers, in which the simulator reports node degrees and message counts.
 
 /// A histogram of small whole numbers, such as the in-degrees of a graph.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -64,8 +64,8 @@ impl Distribution {
         (self.total > 0).then(|| sum as f64 / self.total as f64)
     }
 
-    /// The standard deviation of the whole population, with n instead of n - 1; `None` for an empty
-    /// distribution.
+    /// The population standard deviation, whose divisor is the number of entries; `None` for an
+    /// empty distribution.
     #[must_use]
     pub fn deviation(&self) -> Option<f64> {
         let mean = self.mean()?;

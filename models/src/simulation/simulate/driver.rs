@@ -98,7 +98,8 @@ impl<X: Protocol<u32>> Driver<X> {
         Moment { time: self.now, group }
     }
 
-    /// Begins another cycle. Timers that are armed from now on belong to it.
+    /// Begins another cycle. Timers that are armed from now on are marked with its number, so that
+    /// they do not fire before the next cycle.
     pub(crate) fn begin_cycle(&mut self) {
         self.cycle = self.cycle.wrapping_add(1);
     }

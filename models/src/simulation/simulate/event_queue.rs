@@ -1,8 +1,9 @@
-//! The event queue, ordered by time.
+//! The simulator's queue of future events, such as message arrivals, timers and faults, ordered by
+//! time.
 
 use std::{array, mem};
 
-/// The number of bits of a time that choose the slot of a level.
+/// Each level of the queue uses this many bits of an entry's time to select a slot.
 const BITS: u32 = 8;
 const SLOTS: usize = 1 << BITS;
 const LEVELS: usize = u64::BITS.div_ceil(BITS) as usize;
@@ -230,7 +231,8 @@ mod tests {
         }
     }
 
-    /// Each wave uses the buffer of the one before.
+    /// A *wave* is a burst of entries with the same time. Each wave must reuse the buffer of the
+    /// previous wave.
     #[test]
     fn waves_come_in_their_order() {
         let (mut queue, wave) = (EventQueue::new(), 0..3 * SMALL);

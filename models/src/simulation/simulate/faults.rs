@@ -1,4 +1,5 @@
-//! Crashes, churn and partitions.
+//! The configuration of a simulation's faults: crashes, churn and partitions. The module
+//! `injection` carries them out.
 
 use rumormill_core::Bias;
 
@@ -77,7 +78,8 @@ pub enum Sides {
     Drawn(u16),
 }
 
-/// A fault of the setting.
+/// Identifies one configured fault, so that its effects can be counted. Each index refers to the
+/// corresponding list in `Faults`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Fault {
     /// The network loses messages.

@@ -61,7 +61,7 @@ impl Graph {
         Self { edges, dead: 0 }
     }
 
-    /// The graph without the nodes whose entry in the list is true. The remaining nodes keep their
+    /// The graph without the nodes whose entry in `removed` is true. The remaining nodes keep their
     /// order, and are renumbered from 0.
     #[must_use]
     pub fn without(&self, removed: &[bool]) -> Self {

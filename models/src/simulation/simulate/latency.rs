@@ -1,4 +1,4 @@
-//! The latency of messages.
+//! The distributions from which the simulator draws the latency of each message.
 
 use std::f64::consts::TAU;
 
@@ -85,8 +85,8 @@ mod tests {
     }
 
     /// Asserts that the mean is within 4.5 standard errors, and the standard deviation within 2 %.
-    /// The second bound is tightest for the exponential distribution, where 2 % is also about 4.5
-    /// standard errors.
+    /// The measured deviation varies most for the exponential distribution. Even there, 2 % is
+    /// about 4.5 standard errors.
     fn has_moments(times: &[f64], mean: f64, deviation: f64) {
         let measured = moments(times);
         let error = deviation / (times.len() as f64).sqrt();

@@ -70,7 +70,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         self.driver.wave.is_empty()
     }
 
-    /// Delivers the messages that are in flight. Their answers are in flight afterwards.
+    /// Delivers the messages that are currently in flight. Any replies stay in flight, and form the
+    /// next wave.
     pub(crate) fn wave(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {
         for (to, (message, from)) in self.driver.next_wave() {
             if losses() {

@@ -1,4 +1,4 @@
-//! Latencies and losses of messages.
+//! The simulator's model of the network, which delays and loses messages.
 
 use rumormill_core::Bias;
 

@@ -1,4 +1,4 @@
-//! Observers of a simulation.
+//! The callbacks through which an experiment observes the events of a simulation.
 
 use rumormill_core::Protocol;
 

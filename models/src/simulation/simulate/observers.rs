@@ -1,4 +1,5 @@
-//! Observers for common measures.
+//! Ready-made observers of a simulation. They measure duplicate messages, the spread of a rumor,
+//! the load of each node, and the overlay graph.
 
 mod duplicates;
 mod informed;

@@ -1,7 +1,7 @@
 //! The simulator's own random numbers. The same seed gives the same numbers on every platform.
 //!
-//! Decisions use integers. Logarithms come from `libm`, since the platforms' own implementations
-//! differ in the last digit.
+//! Random choices use integer arithmetic. Where a distribution needs logarithms, they come from
+//! `libm`, since the platforms' own implementations differ in the last digit.
 
 use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
 use rumormill_core::rand::{Rng, SeedableRng};

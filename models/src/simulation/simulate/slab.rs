@@ -1,4 +1,7 @@
 //! A slab: a store in which each item has a small integer key.
+//!
+//! The simulator keeps messages and timers in slabs, so that its event queue needs to hold only
+//! their keys.
 
 /// A store that assigns a key to each item, and reuses the keys of removed items.
 #[derive(Debug)]

@@ -22,8 +22,10 @@ pub struct Tally {
     /// How often a step exceeded one of its limits and had to skip work; see
     /// [`Effects::overflow`](rumormill_core::Effects::overflow).
     pub overflow: u64,
-    /// The number of view changes that a protocol layer undid within the same step. A nonzero value
-    /// means that two layers make conflicting changes; see
+    /// How often one protocol layer changed a node's neighbours, and another layer undid the change
+    /// within the same step.
+    ///
+    /// A nonzero value means that two layers conflict; see
     /// [`Effects::undone_changes`](rumormill_core::Effects::undone_changes).
     pub undone_changes: u64,
     /// The number of times that each fault other than loss had an effect.

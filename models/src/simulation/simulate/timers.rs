@@ -5,8 +5,9 @@
 #[derive(Clone, Copy, Debug)]
 struct Armed<T> {
     timer: T,
-    /// With unsynchronised clocks, the key of the timer's deadline in the driver. In lockstep, the
-    /// number of the cycle in which the timer was armed.
+    /// The meaning depends on the simulation's `Clock`. With unsynchronised clocks, the mark is the
+    /// timer's key in `Driver::deadlines`. In lockstep, it is the number of the round in which the
+    /// timer was armed.
     mark: u32,
 }
 

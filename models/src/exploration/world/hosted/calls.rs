@@ -12,8 +12,8 @@ use super::{HostedNode, Input};
 use crate::ModelPeer;
 use crate::world::Application;
 
-/// The maximum number of calls. One step may answer all of them, and a step handles at most 16
-/// events.
+/// The maximum number of calls. One step of a node handles at most 16 events. The first event may
+/// answer all calls at once, and recording each answer takes one more event.
 pub(crate) const MAX_CALLS: usize = 15;
 
 /// A call that was made.
@@ -28,8 +28,8 @@ pub(crate) struct Call<N> {
     pub(crate) answer: Option<N>,
 }
 
-/// The application of a hosted world. It passes each notice that answers a call back to the node,
-/// which records it.
+/// The modelled application, which watches a node's notices. If a notice answers a call, the
+/// application hands it back to the node as `Input::Answer`, so that the node records the answer.
 pub(crate) struct Caller<X: Protocol<ModelPeer>>(pub(crate) fn(&X::Notice) -> Option<CallId>);
 
 impl<X: Protocol<ModelPeer>> Application<HostedNode<X>> for Caller<X> {

@@ -4,10 +4,13 @@
 //! Each restart creates a new *incarnation* of a node, possibly at a new address. `ModelPeer` calls
 //! the address `place`, and the incarnation `life`.
 //!
-//! Addresses are chosen so that earlier ones can be computed from the current one. With `n` nodes,
-//! a move in incarnation `i` adds `n << (i - 1)` to the address. For example, node 1 of 3 moves
-//! from address 1 to 4, and then to 10. So `address % n` is the node's index, and `address % (n <<
-//! i)` was its address in incarnation `i`.
+//! The model does not store a node's earlier addresses, but computes them from its current address.
+//! Let `n` be the number of nodes. If incarnation `i` starts at a new address, that address is the
+//! previous one plus `n << (i - 1)`. For example, node 1 of 3 moves from address 1 to 4, and then
+//! to 10.
+//!
+//! So `address % n` is the node's index, and `address % (n << i)` was its address in incarnation
+//! `i`.
 
 use std::ops::Deref;
 

@@ -1,6 +1,8 @@
-//! What a modelled cluster can do to one of its nodes: change its view of the peers, restart it as
-//! a new *incarnation*, and drop its messages. The searches with and without a bound on the
-//! messages in flight share these rules.
+//! The rules for what a modelled cluster can do to one of its nodes. All searches of `ClusterCheck`
+//! share these rules.
+//!
+//! The cluster can change the node's *view*, the list of peers that it believes to be running. It
+//! can also restart the node as a new *incarnation*, and drop the node's messages.
 
 use rumormill_core::Change;
 
@@ -20,8 +22,10 @@ pub(super) struct Environment<'a> {
 }
 
 impl Environment<'_> {
-    /// The changes that the failure detector can make to the view of a running node. The list is
-    /// empty with `lazy_views`, where each step chooses its own view.
+    /// The changes that the failure detector can make to the view of a running node.
+    ///
+    /// With `lazy_views`, the list is empty. Nodes then store no view, and each step is tried with
+    /// every possible view instead.
     pub(super) fn view_changes(
         &self,
         steps: &mut Steps,

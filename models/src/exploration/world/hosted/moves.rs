@@ -21,7 +21,8 @@ use crate::world::{
 use crate::{ModelPeer, Weight};
 
 /// The action kind of a view change. Adding a variant to `Kind` would be a breaking change, so view
-/// changes reuse `Forge`. Like forgeries, they come from outside and are not subject to fairness.
+/// changes reuse `Forge`. Like forged messages, view changes come from outside and are not subject
+/// to fairness.
 const CHANGE: Kind = Kind::Forge(0);
 
 /// An enabled action.
@@ -63,7 +64,7 @@ enum Consequence {
     State(State),
 }
 
-/// The enabled actions of one state. Those with a wrong view come last.
+/// The enabled actions of one state. The actions with a wrong view come last.
 pub(super) struct Moves<'a> {
     pub(super) environment: Environment<'a>,
     state: &'a State,

@@ -27,7 +27,8 @@ thread_local! {
     static READS_VIEW: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether a hosted handler on this thread has looked at its view since the last call.
+/// Whether a handler of the user's protocol has read its view on this thread. Calling this function
+/// resets the flag.
 pub(crate) fn take_reads_view() -> bool {
     READS_VIEW.take()
 }
@@ -41,9 +42,9 @@ const CONTACT: &str = "has called `to_contact`, but a node drops messages to con
 
 /// A protocol with the state that its host keeps for it. `Debug` prints only the protocol.
 ///
-/// The view is kept here and not in the enclosing `Node`. When a restarted neighbour sends a
-/// message, a `Node` updates its view to the new incarnation. A real host leaves that to the
-/// failure detector.
+/// The view is kept here, because the enclosing `Node` would update it too early. A `Node` switches
+/// to a neighbour's new incarnation as soon as that incarnation sends a message. A real host waits
+/// for the failure detector to report the change.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(crate) struct HostedNode<X: Protocol<ModelPeer>> {
@@ -111,8 +112,9 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
         }
     }
 
-    /// Runs a handler under the rules of hosting. A panic or a broken rule is recorded in the
-    /// state, where an invariant finds it.
+    /// Runs a handler of the user's protocol. The handler must not panic, change its neighbours, or
+    /// call `to_contact`. A violation is recorded in `misbehavior`, where a built-in invariant
+    /// finds it.
     fn step(&mut self, context: &mut Cx<'_, Self>, handler: impl FnOnce(&mut X, &mut Cx<'_, X>)) {
         let mut view = Neighborhood::new(context.me(), MAX_MEMBERS);
         for &peer in &self.view {

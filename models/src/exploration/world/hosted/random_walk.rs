@@ -47,7 +47,7 @@ enum Class {
     Delivery,
     Request,
     Timer,
-    /// A node starts, or its view is corrected.
+    /// A node starts, or its failure detector correctly reports a peer as up or down.
     Join,
     Loss,
     Duplicate,

@@ -36,7 +36,8 @@ pub(crate) struct Violation {
 }
 
 impl SafetyProperties {
-    /// Liveness properties keep their indices, but are never evaluated.
+    /// Selects the safety properties from the list. Liveness properties keep their indices, but are
+    /// never evaluated.
     pub(crate) fn new<X: Protocol<ModelPeer>, A: Application<X>>(
         properties: Vec<Property<X, A>>,
     ) -> Self {

@@ -12,7 +12,8 @@
 //! - **Widening** ([`bag`]): more than a few copies of a message count as an endless supply, too.
 //! - **Pruning** ([`pruning`]): a message that has no effect on its receiver is removed from the inbox.
 //!
-//! The first two are exact. The other two are guesses, which are verified before any verdict:
+//! Subsumption and closure are exact. Widening and pruning are guesses, which are verified before
+//! any verdict:
 //!
 //! - Widening can add behaviour. So a counterexample or a witness counts only if it [replays](replay) in the
 //!   hosted world. Otherwise the search begins again, and counts more copies exactly.
@@ -43,8 +44,11 @@ type PerNode = [u32; MAX_NODES as usize];
 
 /// The maximum number of copies of one message that are counted exactly.
 const MAX_COPIES: u8 = 8;
-/// If replaying a path needs this many duplicates beyond the budget, the pass is abandoned. A
-/// handler is then probably counting the copies of a widened message.
+/// The threshold for detecting a pass that would never end.
+///
+/// Widening gives an endless supply of a message. If a handler counts the copies, each delivery
+/// yields a new state. Replaying such a path needs more and more duplicated messages. The pass is
+/// abandoned once the path needs this many more duplicates than the user allows.
 const RUNAWAY_DUPLICATES: usize = 3;
 /// The search gives up after `COMPARISONS_PER_STATE * limits.states` subsumption tests. This bounds
 /// the time when many states differ only in their inboxes.
@@ -105,7 +109,8 @@ struct Search<'a> {
 /// How one breadth-first pass has ended.
 enum Pass {
     /// No invariant fails. `reached` has a bit for each `sometimes` property that held in some
-    /// state. The path to that state may have failed to replay.
+    /// state. That state may exist only because of widening, so the bit alone does not prove the
+    /// property.
     Complete {
         reached: u64,
     },

@@ -21,7 +21,7 @@ use crate::world::{NodeInput, WorldError};
 /// The outcomes of a step under one view.
 #[derive(Clone)]
 pub(super) struct Variant {
-    /// `None` if the node keeps the view that it has.
+    /// The view that the node gets for this step. `None` if the node keeps the view that it has.
     pub(super) view: Option<PeerList>,
     pub(super) outcomes: Arc<Outcomes>,
 }
@@ -37,8 +37,8 @@ pub(in crate::exploration::world) struct Variants {
 }
 
 impl Environment<'_> {
-    /// The variants of a step that differ in their outcomes. The first has the correct view, and
-    /// the others a wrong one.
+    /// The distinct variants of a step. The first variant uses the correct view, which lists
+    /// exactly the running peers. Any further variants use wrong views.
     pub(super) fn variants(
         &self,
         steps: &mut Steps,

@@ -17,7 +17,8 @@ use crate::ModelPeer;
 use crate::world::machines::Value;
 use crate::world::{State, WorldError};
 
-/// A search for the least state of a class.
+/// A search for the representative of a class. Candidate states are compared by their encoded
+/// bytes, and the least one wins.
 pub(super) struct Labelling<'a> {
     /// The *kind* of each node. Nodes of the same kind are interchangeable.
     kinds: &'a [u8],
@@ -27,7 +28,7 @@ pub(super) struct Labelling<'a> {
     twins: Vec<u8>,
     /// The least encoded state found so far.
     least: Vec<u8>,
-    /// The number of labellings that give `least`.
+    /// The number of search branches that have produced `least`.
     labellings: u128,
 }
 

@@ -1,8 +1,8 @@
 //! Verifies the assumptions of symmetry reduction: a node's behaviour must depend neither on the
 //! names of interchangeable nodes, nor on the order of the lists that are marked as sets.
 //!
-//! A *swap* exchanges the names of two nodes. Every renaming is a sequence of *generating* swaps.
-//! `Swap::NONE` renames nothing, but still sorts all sets.
+//! A *swap* exchanges the names of two nodes. The *generating* swaps are a small set of swaps from
+//! which every renaming can be composed. `Swap::NONE` renames nothing, but still sorts all sets.
 
 use super::renamed::Swap;
 use super::{Steps, Symmetry};
@@ -16,7 +16,7 @@ use crate::world::{NodeInput, Rules, WorldError};
 type Step = (u32, NodeInput);
 
 impl Rules {
-    /// Verifies all memoised steps, including those that the verification adds.
+    /// Verifies every cached step that has not been verified yet.
     ///
     /// Each step is run again under each generating swap, and the outcomes are compared. The
     /// renamed steps join the queue of unverified steps. So sequences of swaps, and thus all
@@ -53,7 +53,8 @@ impl Rules {
                 return Ok(false);
             }
         }
-        // Do not verify the reordered steps themselves, or all orders would be tried after all.
+        // Running the reordered steps has queued them for verification. Remove them from the queue:
+        // verifying them would reorder them again, until all orders had been tried.
         steps.renamed.unverified.truncate(unverified);
         Ok(true)
     }

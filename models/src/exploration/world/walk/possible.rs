@@ -1,8 +1,8 @@
 //! Lists the enabled actions of a state for random runs, without computing their outcomes.
 //!
 //! These actions lead to the same states as the exhaustive search's `expand`. Unlike `expand`, this
-//! list includes crashes during steps that send nothing. Such a crash is equivalent to one between
-//! steps, but recognising it would require running the step.
+//! list includes crashes during steps that send nothing. Such a crash is redundant, since it equals
+//! a crash between steps. But only running the step would show that it sends nothing.
 
 use super::Walk;
 use crate::random::FaultKind;
@@ -16,8 +16,8 @@ use crate::world::{Action, Engine, Fault, Kind, MessageHandle, Scheduler};
 /// Who chooses an action.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Source {
-    /// Timers, deliveries and the passing of time. Also the choice of which messages survive a
-    /// crash within a step, or an overfull network.
+    /// The scheduler, which fires timers, delivers messages and advances time. It also decides
+    /// which messages survive when a node crashes within a step, or when the network overflows.
     Scheduler,
     /// The application, which makes the requests in `Setting::requests`.
     Application,
@@ -106,8 +106,9 @@ impl<'a> Now<'a> {
         })
     }
 
-    /// The action that advances time. It is enabled if some timer or message is pending, and none
-    /// of them must be handled first.
+    /// The action that advances time, if it is enabled. Time advances only while a timer is armed
+    /// or a message is in flight. It cannot advance while a timer or message has reached its
+    /// deadline.
     fn time(self) -> Option<Kind> {
         let flights = &self.state.flights;
         let kind = match self.rules.scheduler {

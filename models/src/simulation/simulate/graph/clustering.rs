@@ -1,4 +1,5 @@
-//! The clustering coefficient.
+//! The clustering coefficient of a simulated overlay: how often two neighbours of a node are also
+//! neighbours of each other.
 
 use super::Graph;
 

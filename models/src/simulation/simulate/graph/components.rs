@@ -1,4 +1,5 @@
-//! Connected components.
+//! The connected components of a simulated overlay. More than one component means that some nodes
+//! cannot reach each other.
 
 use super::Graph;
 
@@ -27,7 +28,8 @@ impl Graph {
     }
 }
 
-/// The representative of a node's component, with path halving.
+/// The "find" operation of union-find, with path halving. Returns the representative of the node's
+/// component.
 fn root(parents: &mut [u32], mut at: u32) -> u32 {
     while parents[at as usize] != at {
         let parent = parents[at as usize];

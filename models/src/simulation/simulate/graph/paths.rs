@@ -1,4 +1,4 @@
-//! Shortest paths.
+//! Estimates the shortest path lengths in a simulated overlay, from a sample of source nodes.
 
 use super::Graph;
 use crate::simulate::rng::{seeded, some_of, source};

@@ -1,3 +1,6 @@
+//! An observer that measures how much of a simulation's traffic is redundant. It watches *notices*,
+//! the outputs of a protocol to its application.
+
 use rumormill_core::Protocol;
 
 use crate::simulate::{Moment, Observer};

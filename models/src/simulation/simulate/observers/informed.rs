@@ -1,3 +1,6 @@
+//! An observer that measures how fast information spreads in a simulation. It watches *notices*,
+//! the outputs of a protocol to its application.
+
 use rumormill_core::Protocol;
 
 use crate::simulate::{Moment, Observer};

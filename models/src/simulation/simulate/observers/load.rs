@@ -1,3 +1,5 @@
+//! An observer that measures how a simulation's traffic is distributed over its nodes.
+
 use rumormill_core::Protocol;
 
 use crate::simulate::{Distribution, Fate, Moment, Observer};

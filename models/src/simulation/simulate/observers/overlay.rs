@@ -1,3 +1,6 @@
+//! An observer that measures the overlay of a simulation. The overlay is formed by the nodes'
+//! *views*, their lists of neighbours.
+
 use rumormill_core::Protocol;
 
 use crate::simulate::{Distribution, Graph, Moment, Observer};

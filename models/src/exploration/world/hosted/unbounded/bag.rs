@@ -1,5 +1,8 @@
 //! Interned multisets (*bags*) of messages. Each message in a bag has either a finite number of
 //! copies or an endless supply.
+//!
+//! The search without a bound on the messages in flight uses bags as the nodes' inboxes. An endless
+//! supply models a message that can be sent again and again, such as a heartbeat.
 
 use crate::intern::Interner;
 use crate::world::state::Flight;
@@ -61,7 +64,8 @@ impl Bags {
         })
     }
 
-    /// A Bloom filter of the messages: a bag can cover another only if it has all the other's bits.
+    /// A 64-bit Bloom filter of the bag's messages, as a quick test before `covers`. If bag A
+    /// covers bag B, every bit of B's signature is also set in A's.
     pub(super) fn signature(&self, bag: u32) -> u64 {
         let bit = |it: Flight| it.message.wrapping_add(23 * u32::from(it.from.0 % 61)) % 64;
         self.get(bag).iter().fold(0, |bits, it| bits | 1 << bit(it.0))

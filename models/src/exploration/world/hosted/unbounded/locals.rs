@@ -156,8 +156,9 @@ impl<'a> Locals<'a> {
         }
         let mut maximal = Vec::new();
         for new in self.run(local, input)? {
-            // Of two transitions to the same state, drop the one that sends a subset of the other's
-            // messages. Message loss already covers that case.
+            // Suppose that transitions A and B lead to the same state, and A sends every message
+            // that B sends. Then B can be dropped: it is the same as A followed by the loss of the
+            // extra messages.
             let covers = |large: &Transition, small: &Transition| {
                 let mut sends = large.sends.iter().zip(small.sends);
                 large.to == small.to && sends.all(|(large, small)| self.bags.covers(*large, small))
@@ -207,7 +208,8 @@ impl<'a> Locals<'a> {
     }
 
     fn number_membership(&mut self, mut membership: Membership) -> u32 {
-        // With false suspicions, the possible views do not depend on which nodes are running.
+        // With false suspicions, a node may believe any peer to be up or down, whether or not it is
+        // running. So treat all nodes as running, which merges equivalent states.
         if self.engine.hosting().false_suspicions {
             membership.running = membership.current;
         }

@@ -1,8 +1,9 @@
-//! Removes stale messages from inboxes, and verifies afterwards that they really were stale.
+//! Reduces the states of the model checker's unbounded search by removing (*pruning*) stale
+//! messages from the nodes' inboxes. Verifies afterwards that the messages really were stale.
 //!
-//! A message that has no effect on its receiver now is usually *stale*: it will never have one,
-//! like a reply from an earlier term. But it may instead be *early*, and take effect in a later
-//! state.
+//! A message that has no effect on its receiver now is usually *stale*: it will have no effect
+//! later either. An example is a reply from an earlier election term. But the message may instead
+//! be *early*, and take effect in a later state.
 //!
 //! To tell these cases apart, each pass of the search records two things: where it pruned each
 //! message, and all steps between *local states* (states of one node). After the pass, it follows
@@ -11,7 +12,9 @@
 //!
 //! If there is no such path, pruning was safe. To see why, suppose that pruning hid a run. That run
 //! must deliver a pruned message with an effect; take the first such delivery. No earlier step
-//! needs a pruned message, so the pass recorded all those steps. They would form such a path.
+//! needs a pruned message, so the pass recorded all those steps. Those steps lead from the state
+//! where the message was pruned to a state where it has an effect, so the check would have found a
+//! path.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +34,8 @@ pub(super) struct Pruning {
 }
 
 impl Pruning {
-    /// Records a change of a local state that keeps the node's inbox.
+    /// Records a step from one local state to another. Crashes are not recorded, because no message
+    /// in the inbox survives them.
     pub(super) fn record_step(&mut self, from: u32, to: u32) {
         self.successors.entry(from).or_default().insert(to);
     }
@@ -45,7 +49,8 @@ impl Pruning {
         is_needed
     }
 
-    /// Whether all pruned messages were stale. Those that were early are kept from now on.
+    /// Returns whether all pruned messages were stale. If a message turns out to be early, later
+    /// passes keep it.
     pub(super) fn verify(&mut self, locals: &mut Locals<'_>) -> bool {
         let known = self.early.len();
         for (message, pruned_in) in std::mem::take(&mut self.pruned) {

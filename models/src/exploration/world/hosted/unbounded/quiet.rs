@@ -1,7 +1,10 @@
 //! Keeps the panics of speculative steps off standard error.
 //!
-//! The search runs handlers on messages that may never reach them, where a correct protocol may well panic.
-//! A real panic is still printed, because its step runs again when the counterexample is rendered.
+//! The model checker's unbounded search runs handlers *speculatively*, on messages that could not
+//! really arrive in that state. A correct protocol may well panic on such input.
+//!
+//! A panic in a real run is still printed, because its step runs again when the counterexample is
+//! rendered.
 
 use std::cell::Cell;
 use std::panic;

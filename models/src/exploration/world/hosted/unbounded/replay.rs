@@ -19,7 +19,8 @@ use super::locals::Locals;
 use crate::world::state::Flight;
 use crate::world::{Engine, NodeInput, State, Successors, WorldError};
 
-/// A state of a path: the indices of its idle transitions, and of the transition to the next state.
+/// One state of a path. `idle` lists the idle transitions that are possible in the state, and
+/// `step` is the transition to the next state. Transitions are given by their indices in `Locals`.
 pub(super) struct Stage {
     pub(super) idle: Vec<u32>,
     pub(super) step: u32,
@@ -87,8 +88,8 @@ impl Schedule {
         Ok(Some(run))
     }
 
-    /// Reserves a copy of the message from those sent within `path`. If there is none, inserts idle
-    /// steps that send one. Returns whether it succeeded.
+    /// Reserves a copy of the message for a delivery at the end of `path`. If no spare copy is in
+    /// flight by then, inserts idle steps that send a copy. Returns whether a copy was reserved.
     ///
     /// `tried` holds the pairs of message and slot that were already searched. It prevents endless
     /// recursion when idle replies form a cycle.

@@ -50,19 +50,21 @@ struct Move {
     transition: u32,
     /// The site afterwards, without the messages that the node sends to itself.
     to: u32,
-    /// Whether the delivered message stays in the inbox, at the cost of a duplicate.
+    /// Whether the network duplicates the delivered message, so that it stays in the inbox. This
+    /// spends one unit of the duplication budget.
     duplicates: bool,
 }
 
-/// The memoised operations of one pass.
+/// The caches for operations on sites. They are valid for one *pass*, a complete search with fixed
+/// settings.
 #[derive(Default)]
 struct Tables {
     sites: Vec<Site>,
-    /// The site for a local state and an inbox that is not yet pruned.
+    /// Maps a local state and an unpruned inbox to their site.
     numbers: HashMap<(u32, u32), u32>,
-    /// The site after a bag of messages has reached a site.
+    /// Maps a site and a bag of arriving messages to the resulting site.
     arrivals: HashMap<(u32, u32), u32>,
-    /// The site after the membership of a site has changed.
+    /// Maps a site and a new cluster membership to the resulting site.
     memberships: HashMap<(u32, u32), u32>,
     moves: Vec<Move>,
     /// The range of a site's moves in `moves`. The key is the site, and the bit set of the calls
@@ -98,7 +100,7 @@ impl<'a> Sites<'a> {
         self.pruning.verify(&mut self.locals)
     }
 
-    /// The cover of an initial state of the hosted world.
+    /// Converts an initial state of the hosted world to a state of this search.
     pub(super) fn initial(&mut self, state: &State) -> Result<Cover, WorldError> {
         let (inboxes, mut sites) = (self.locals.by_receiver(&state.flights), PerNode::default());
         for node in 0..self.nodes {
@@ -200,7 +202,8 @@ impl<'a> Sites<'a> {
             for from in 0..self.nodes {
                 for to in 0..self.nodes {
                     let sent = self.get(now[from]).idle_sends[to];
-                    // A receiver that has changed needs the messages again: it may have pruned them before.
+                    // If the receiver's local state has changed, add the messages again. They may
+                    // have been pruned in its old state, but have an effect in the new state.
                     let has_arrived = |before: PerNode| {
                         self.get(before[from]).idle_sends[to] == sent
                             && self.get(before[to]).local == self.get(now[to]).local

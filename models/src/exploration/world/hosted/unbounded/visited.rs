@@ -1,9 +1,15 @@
-//! The visited states and the queue of a breadth-first pass.
+//! The visited states and the breadth-first queue of the unbounded search, which checks a modelled
+//! cluster without limiting the messages in flight.
 //!
-//! One state *subsumes* another if their nodes are in the same local states, and it has at least
-//! the same messages in flight and the same duplication budget. States with equal local states are
-//! kept in an *antichain*: a linked list in which no state subsumes another. A subsumed state is
-//! unlinked but stays in memory, since it may lie on the path to a counterexample.
+//! A state consists of each node's *local state*, the messages in flight, and a budget for
+//! duplicating messages.
+//!
+//! State A *subsumes* state B if they have equal local states, and A has all of B's messages and at
+//! least B's budget. A can then do everything that B can, so B need not be explored.
+//!
+//! States with equal local states are kept in an *antichain*: a linked list in which no state
+//! subsumes another. A subsumed state is unlinked but stays in memory, since it may lie on the path
+//! to a counterexample.
 
 use std::hash::BuildHasher;
 
@@ -15,7 +21,8 @@ use super::sites::{Cover, Sites};
 /// The null value of the `parent` and `sibling` links.
 const NONE: u32 = u32::MAX;
 
-/// A [`Cover`] with its links. Its fields are inlined, which saves the padding.
+/// A visited state, with links to other records. The fields of the state's [`Cover`] are stored
+/// directly, because nesting the struct would add padding.
 #[derive(Clone, Copy)]
 struct Record {
     sites: PerNode,
@@ -27,7 +34,7 @@ struct Record {
     sibling: u32,
 }
 
-/// What a state adds to those that were visited.
+/// How a newly found state differs from the visited states.
 #[derive(PartialEq, Eq)]
 pub(super) enum Novelty {
     Subsumed,
@@ -89,7 +96,8 @@ impl Visited {
             if sites.subsumes(&other.cover(), &state) {
                 return Novelty::Subsumed;
             } else if sites.subsumes(&state, &other.cover()) {
-                // A shallower state is still expanded, which keeps counterexamples short.
+                // Skip the subsumed state only if it is at the same depth as the new state. If it
+                // is closer to the start, still expand it, to keep counterexamples short.
                 records[current as usize].is_redundant = current >= self.next_level;
                 match records.get_mut(previous as usize) {
                     Some(previous) => previous.sibling = other.sibling,
