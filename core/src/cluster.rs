@@ -9,8 +9,9 @@
 //! a change to the types that applications name.
 
 // Terms in the comments of this module:
-// - A *machine* is a protocol's state machine. The node's own is the *protocol stack* `Standard`:
-//   membership, broadcast and search. The other machines run *beside* it, and only read its view.
+// - A *machine* is a protocol's state machine. The node's main machine is the *protocol stack*
+//   `Standard`, which runs membership, broadcast and search. The other machines run *beside* the
+//   stack: they read its set of neighbours, but cannot change that set.
 // - The *list* is the member list, or the membership protocol that keeps it.
 // - A *review* is the housekeeping that runs once per probe interval.
 

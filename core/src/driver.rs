@@ -1,4 +1,7 @@
 //! The sans-IO driver: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
+//!
+//! A *notice* is a protocol's output to the application. A *frame* is an encoded message with its
+//! header.
 
 mod config;
 mod counters;
@@ -158,7 +161,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.datagrams.dropped
     }
 
-    /// Whether frames wait for a session.
+    /// Whether any outgoing frames are waiting for a handshake to complete.
     #[must_use]
     pub fn is_handshaking(&self) -> bool {
         self.datagrams.waiting() > 0

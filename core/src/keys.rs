@@ -261,7 +261,7 @@ mod tests {
         assert_eq!(*ring.keys()[0].to_text(), digits);
         let both = format!("{base64}\n{digits}").parse::<KeyRing>();
         assert!(matches!(both, Err(KeyError::Twice { .. })));
-        // 16, 24, 31, 33 and 48 bytes.
+        // These base64 texts decode to 16, 24, 31, 33 and 48 bytes, whereas a key has 32.
         for (groups, end) in [(5, "+w=="), (8, ""), (10, "+w=="), (11, ""), (16, "")] {
             let error = ("+/v7".repeat(groups) + end).parse::<KeyRing>().expect_err("no key");
             assert_eq!(error, KeyError::Malformed { line: 1 });

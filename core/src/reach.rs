@@ -147,7 +147,7 @@ impl Millionths {
     /// The value 1.
     pub const ONE: Self = Self(1_000_000);
 
-    /// The smallest number of members that is at least this share of them.
+    /// This share of `members`, rounded up to a whole number.
     #[must_use]
     pub fn of(self, members: u32) -> u32 {
         let exact = u64::from(self.0) * u64::from(members);

@@ -38,8 +38,8 @@ use crate::stacks::{delivery, provider, standard};
 use crate::util::budget::MemoryBudget;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
 
-/// A flush is due when this many broadcast messages have been queued, which is about enough to fill
-/// the transmit queue.
+/// The paths should be *flushed*, turning their queued data into datagrams, once this many
+/// broadcast messages have been queued. That is about enough to fill the transmit queue.
 const HIGH_WATER: usize = 256;
 
 /// The number of members through which an acknowledgement request is relayed. Two suffice, because
@@ -50,7 +50,8 @@ const RELAYS: usize = 2;
 /// the cause is not a single broken link, and relays are unlikely to help.
 const RELAYED: usize = 64;
 
-/// The longest frame of a node that discovers MTUs: the largest probe, with 10 bytes of fields.
+/// The frame size limit with path MTU discovery. It fits the largest MTU probe: the frame header,
+/// 10 bytes of probe fields, and the padding.
 const LARGEST_FRAME: usize = MAX_OVERHEAD + 10 + LARGEST;
 
 pub(crate) struct Transport {
@@ -61,13 +62,15 @@ pub(crate) struct Transport {
     /// The received chunks that are not decoded yet. They are decoded one frame at a time, since a
     /// decoded frame takes more memory than its bytes.
     chunks: VecDeque<Bytes>,
-    /// Whether the latest packet has completed a bundle, whose chunks share one large buffer.
+    /// Whether the latest packet has completed a *bundle*: several chunks that were sent in one
+    /// large datagram. These chunks share one large buffer.
     has_bundle: bool,
     /// The messages that were queued since the latest flush.
     unflushed: usize,
-    /// The target, the number and the time of the latest probe.
+    /// The target, sequence number and send time of the latest membership ping. Its ack yields a
+    /// round-trip sample.
     probe: Option<(SocketPeer, u16, Duration)>,
-    /// Draws the relays for receipts.
+    /// Chooses the members through which acknowledgement requests are relayed.
     random: Xoshiro256PlusPlus,
     /// The chunks and bulk frames that could not be decoded.
     pub(crate) garbled: u64,
@@ -118,7 +121,8 @@ impl Transport {
         }
     }
 
-    /// Sends a frame in a datagram of its own, unless it belongs to a broadcast tree.
+    /// Sends a frame in a datagram of its own. Messages of the broadcast trees are the exception:
+    /// they are queued on the path to each peer.
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], frame: Frame) {
         if let Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message))) =
             &frame
@@ -311,8 +315,9 @@ impl Transport {
         if tag != FRAGMENT && Lane::of(tag).is_none() {
             let reader = &mut Reader::new(&chunk);
             let mut message = path::Message::decode(reader)?;
-            // Copy a short segment out of its datagram. The broadcast store accounts only for the
-            // default datagram size, but a slice would keep a larger datagram in memory.
+            // Copy a short segment of broadcast data out of its datagram. The segment is stored for
+            // retransmission, and the store budgets only the default datagram size for it. A slice
+            // would keep the whole larger datagram in memory.
             if (self.has_bundle || self.paths.max_datagram > DEFAULT_MAX_DATAGRAM)
                 && let streams::Message::Part { part, .. } = &mut message
                 && part.bytes().len() < DEFAULT_MAX_DATAGRAM
@@ -325,7 +330,8 @@ impl Transport {
         } else if let Some(mut bytes) =
             self.paths.join(from, Lane::of(tag), Fragment::split_from(&mut chunk)?)
         {
-            // A short frame that waits in a service must not keep a whole bundle in memory.
+            // Copy a short frame out of its bundle. The frame may wait in a service's queue, where
+            // a slice would keep the whole bundle in memory.
             if self.has_bundle && bytes.len() < DEFAULT_MAX_DATAGRAM {
                 bytes = Bytes::copy_from_slice(&bytes);
             }

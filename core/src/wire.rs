@@ -328,7 +328,7 @@ impl<'a> Reader<'a> {
         self.datagram.len() - self.at
     }
 
-    /// Reads the next byte if it is this one.
+    /// Consumes the next byte if it equals `byte`, and returns whether it did.
     pub(crate) fn take_if(&mut self, byte: u8) -> bool {
         let is_it = self.datagram.get(self.at) == Some(&byte);
         self.at += usize::from(is_it);
@@ -350,7 +350,8 @@ impl<'a> Reader<'a> {
     /// If the input is truncated or invalid.
     #[inline]
     pub fn number(&mut self) -> Result<u64, Malformed> {
-        // The fast path, since a datagram has many varints: up to nine bytes cannot overflow.
+        // Decode varints of up to nine bytes directly, which is faster than postcard. They hold at
+        // most 63 bits, so they need no overflow check.
         let mut number = 0;
         for (index, byte) in self.datagram[self.at..].iter().take(9).enumerate() {
             number |= u64::from(byte & 0x7f) << (7 * index);
@@ -426,7 +427,7 @@ impl<'a> Reader<'a> {
         Ok(self.datagram.slice(core::mem::replace(&mut self.at, self.datagram.len())..))
     }
 
-    /// A length that is within the limit, and within the rest of the datagram.
+    /// Reads a length prefix. Fails if the length exceeds `limit` or the rest of the datagram.
     #[inline]
     #[doc(hidden)]
     pub fn length(&mut self, limit: usize) -> Result<usize, Malformed> {

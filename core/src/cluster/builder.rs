@@ -1,4 +1,4 @@
-//! Starts an [`Endpoint`].
+//! The builder that validates a node's settings, assembles its parts, and starts an [`Endpoint`].
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -78,7 +78,7 @@ pub enum StartError {
         "the stored map belongs to the cluster {0:?}; use that label, or another data directory"
     )]
     OtherCluster(String),
-    /// A protocol cannot be hosted.
+    /// One of the application's own protocols cannot be hosted.
     #[error(transparent)]
     Protocol(#[from] ProtocolError),
 }
@@ -149,7 +149,8 @@ impl EndpointBuilder {
         self.protocol_with(name, version, protocol, Some(Codec::of::<SocketPeer>()))
     }
 
-    /// Hosts a protocol, which is durable if it has a codec. Not part of the public API.
+    /// Hosts a protocol. If a `codec` is given, the node uses it to store and recover the
+    /// protocol's state. Not part of the public API.
     #[doc(hidden)]
     pub fn protocol_with<X>(
         self,
@@ -174,14 +175,16 @@ impl EndpointBuilder {
         self
     }
 
-    /// Shared with the tokio adapter; not part of the public API.
+    /// Whether any of the added protocols is durable. Shared with the tokio adapter; not part of
+    /// the public API.
     #[doc(hidden)]
     #[must_use]
     pub fn needs_protocol_storage(&self) -> bool {
         self.protocols.needs_storage
     }
 
-    /// Shared with the tokio adapter; not part of the public API.
+    /// Sets the function that catches panics in hosted protocols. Shared with the tokio adapter;
+    /// not part of the public API.
     #[doc(hidden)]
     pub fn guard_protocols(mut self, guard: Guard) -> Self {
         self.protocols.guard = guard;

@@ -33,7 +33,7 @@ const SPACE: usize = 40;
 /// Marks a member that has no memory for large batches.
 const LEAF: &str = "leaf";
 
-/// Marks a member that takes part in path MTU discovery. This is no [`Capability`], because it
+/// Marks a member that takes part in path MTU discovery. This is not a [`Capability`], because it
 /// depends on the member's settings and not only on its release.
 const MTU: &str = "mtu";
 
@@ -109,8 +109,11 @@ fn has_space(profile: &Profile, limit: usize) -> bool {
 /// Adds the release tag to `profile`.
 ///
 /// The application's tags may use the same key, or leave too little space. A node without a zone
-/// then omits the tag. A node with a zone must announce it, so it returns an error instead. If only
-/// space is short, it first tries the tag without the receive window or the mark `mtu`.
+/// then omits the tag.
+///
+/// A node with a zone needs the tag to announce that zone. If space is short, it shortens the tag,
+/// first by dropping the receive window or the mark `mtu`. It returns an error if the tag still
+/// does not fit, or if the key is taken.
 pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, ConfigError> {
     let (zone, limit) = (&config.zone, config.membership().longest_profile());
     if zone.is_empty() && !has_space(&profile, limit) {
@@ -136,7 +139,8 @@ pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, Con
         Some((shorter, _)) if length(&text) > limit => shorter,
         _ => text.trim_end_matches('/'),
     };
-    // The bits of release 0.1.3 take one digit less, and tags that fitted then must still fit.
+    // Release 0.1.3 announced the capability bits `ff`. `Forwarding` adds a third digit, which may
+    // not fit. Fall back to `ff` in that case, so that settings that worked with 0.1.3 still work.
     let without_forwarding = text.replacen(&format!("/{bits:x}/"), "/ff/", 1);
     let text = if length(text) > limit { without_forwarding.as_str() } else { text };
     let length = length(text);
@@ -195,12 +199,14 @@ impl Member {
             && self.announced(3) != Some(LEAF)
     }
 
-    /// Whether the member is known to accept MTU probes and bundles.
+    /// Whether the member is known to take part in path MTU discovery, and so accepts datagrams
+    /// larger than `max_datagram`.
     pub(super) fn discovers_mtu(&self) -> bool {
         self.announced(3) == Some(MTU)
     }
 
-    /// Whether the member is known to accept and forward the relayed messages of a handover.
+    /// Whether the member is known to accept and forward the relayed messages with which shards
+    /// move between members.
     pub(super) fn forwards(&self) -> bool {
         self.relays() && !self.lacks(Capability::Forwarding)
     }

@@ -34,8 +34,9 @@ pub const MAX_MEMBERS: u32 = 5000;
 /// The default [retention](Config::member_retention), in probe intervals.
 const RETENTION: u32 = 7200;
 
-/// The allowed retentions, in probe intervals. They must exceed the longest suspicion timeout of a
-/// preset (40), and fit into the member list's 16-bit counter.
+/// The allowed retentions, in probe intervals. A retention must exceed the longest suspicion
+/// timeout of any preset, which is 40 intervals. It must also fit into the member list's 16-bit
+/// counter.
 const RETENTIONS: RangeInclusive<u32> = 60..=65_535;
 
 /// The tag that carries [`Config::value`], unless it is 0.
@@ -420,7 +421,8 @@ impl Config {
         capabilities::announce(self.profile()?, self)
     }
 
-    /// The entry of this node on the member list. An overlay has none.
+    /// The name and tags with which this node appears on the member list. The profile is empty in
+    /// an overlay, which has no member list.
     pub(super) fn profile(&self) -> Result<Profile, ConfigError> {
         if self.overlay.is_some() {
             return Ok(Profile::default());

@@ -3,6 +3,8 @@
 //! A *confirmation* waits until a required share of the recipients has acknowledged. A number, its
 //! *ticket*, identifies it. The outcome is `Met` if enough recipients have acknowledged, `Missed`
 //! if too few are still able to, and `Open` otherwise.
+//!
+//! Each confirmation in progress takes one of a limited number of *slots*.
 
 mod audience;
 
@@ -99,8 +101,9 @@ impl<T> Tracker<T> {
 
     /// Whether a confirmation with this requirement may start.
     ///
-    /// Confirmations that wait for a failed member can fill the regular slots. A requirement may
-    /// then use the reserve as long as it holds fewer slots than are still free.
+    /// Confirmations that wait for a failed member can fill the regular slots. A reserve keeps them
+    /// from blocking other requirements. A requirement may use the reserve as long as the number of
+    /// slots that it holds is less than the number of free slots.
     pub(super) fn has_slot(&self, view: &NodeView, requirement: &Requirement) -> bool {
         let held = self.find(requirement).map_or(0, |it| Arc::strong_count(it) - 1);
         let slots = view.config.limits().confirmations_with_reserve() as usize;
@@ -258,7 +261,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Three of the members 1 to 4 are needed, and the first has acknowledged.
+    /// A confirmation that needs acknowledgements from three of the members 1 to 4. Member 1 has
+    /// already acknowledged.
     fn pending(timeout: Duration) -> Pending {
         let audience = Audience {
             members: (1..=4).map(peer).collect(),

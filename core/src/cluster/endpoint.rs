@@ -126,8 +126,8 @@ impl Endpoint {
         let (services, cx) = &mut endpoint.parts();
         services.map.start(cx);
         endpoint.request_lifecycle(start);
-        // The map's housekeeping is left to the first timeout, because the caller may still add
-        // seeds before then.
+        // Run the initial housekeeping, except for the map. The map's housekeeping depends on
+        // whether the node has seeds, and the caller may still add seeds before the first timeout.
         endpoint.view.review(&mut endpoint.events);
         let (services, cx) = &mut endpoint.parts();
         services.broadcast.review(cx);

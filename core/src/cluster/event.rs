@@ -30,8 +30,10 @@ use crate::rumor::Id;
 ///
 /// Each message of another node appears once and in its sender's order, as a
 /// [`Message`](Self::Message) or within a [`Missed`](Self::Missed). A node does not get its own
-/// messages, nor the history that it [skips](super::Config::skip_history). In an overlay, the
-/// membership events are about the node's partial view.
+/// messages, nor the history that it [skips](super::Config::skip_history).
+///
+/// A node in an *overlay* knows only a few neighbours, its *partial view*. Its membership events
+/// are about these neighbours.
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum Event {
@@ -88,8 +90,8 @@ pub enum Event {
         /// The recipient.
         by: SocketPeer,
     },
-    /// The outcome of a confirmed message of this node. Each has one, unless the node stops first.
-    /// `Cluster` also returns it to the sender.
+    /// The outcome of a confirmed message of this node. Each such message gets one outcome, unless
+    /// the node stops first. `Cluster` also returns the outcome to the sender.
     #[non_exhaustive]
     Outcome {
         /// The message.
@@ -193,7 +195,8 @@ pub enum Warning {
         "the seed {0} does not answer; check that it runs with the same label, key and transport"
     )]
     SilentSeed(SocketAddr),
-    /// This member reported that this node is suspected. At most once a minute.
+    /// The given member reported that this node is suspected of having failed. Emitted at most once
+    /// a minute.
     #[error("{0} reports that this node did not answer; is this host or its network overloaded?")]
     Refuted(Member),
     /// Another member has the name of this node.
@@ -287,7 +290,8 @@ pub enum Warning {
     /// for each capability.
     #[error("{0} lacks the capability `{1}`, and never counts for it; upgrade that member")]
     Unsupported(Member, Capability),
-    /// Publications have been waiting for this subscriber for some seconds. At most once a minute for each.
+    /// Publications have been waiting for this subscriber for some seconds. Emitted at most once a
+    /// minute for each subscriber.
     #[error(
         "{member} holds back the messages of the topic {topic:?} for all subscribers; check its \
          subscriber and its network"
@@ -299,7 +303,8 @@ pub enum Warning {
         /// One of the topics that wait for it.
         topic: String,
     },
-    /// Broadcasts have been waiting for this member for some seconds. At most once a minute for each.
+    /// Broadcasts have been waiting for this member for some seconds. Emitted at most once a minute
+    /// for each member.
     #[error("{0} holds back the broadcasts of this node; check its reader and its network")]
     SlowReceiver(Member),
     /// The clock of a member differs by more than 5 s. Both nodes report it, at most once a minute.
@@ -342,8 +347,9 @@ pub enum Warning {
         /// The problem.
         problem: Problem,
     },
-    /// A message or a part of the map exceeds the [`memory_limit`](super::Config::memory_limit), and was not
-    /// received. At most once a minute; [`refused`](super::Metrics::refused) counts all.
+    /// A message or a part of the map exceeds the [`memory_limit`](super::Config::memory_limit),
+    /// and was not received. Emitted at most once a minute, but
+    /// [`refused`](super::Metrics::refused) counts every occurrence.
     #[error(
         "refused data that came through {0} and does not fit into this node's memory; raise memory_limit, or send less"
     )]
@@ -377,7 +383,8 @@ pub enum Warning {
     },
 }
 
-/// Displays a time in the largest unit of which it has at least two.
+/// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or
+/// `3 h`.
 struct Rounded(Duration);
 
 impl fmt::Display for Rounded {

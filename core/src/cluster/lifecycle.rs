@@ -126,7 +126,8 @@ impl Lifecycle {
         }
     }
 
-    /// Reports the member list's status to the life cycle, if a step has changed it.
+    /// Reports the member list's status to the life cycle, if that status has changed since the
+    /// last report.
     pub(super) fn observe(&mut self, view: &NodeView, transport: &mut Transport) {
         let known = self.machine.list;
         let list = match &view.node.protocol.neighbors {
@@ -439,7 +440,8 @@ mod tests {
     use crate::protocols::membership::{Record, State};
     use crate::{Epoch, Peer};
 
-    /// The sender as the member list sees it, if it gets the message.
+    /// Passes a message to the life cycle. Returns the sender that the member list would see, or
+    /// `None` if the message is dropped.
     fn receive(it: &mut Fixture, from: SocketPeer, message: &mut Message) -> Option<SocketPeer> {
         it.lifecycle.on_message(
             &it.view,

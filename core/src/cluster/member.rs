@@ -10,7 +10,7 @@ use super::capabilities;
 use crate::SocketPeer;
 use crate::protocols::membership::{Cause, Profile, State};
 
-/// A snapshot of what this node knows about another one, or about itself. Cheap to clone.
+/// A snapshot of what this node knows about a member, which may be the node itself. Cheap to clone.
 ///
 /// It displays as `127.0.0.1:7101 (web-1)`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -101,7 +101,7 @@ impl Member {
     }
 
     /// The member's incarnation number, which it raises to refute a suspicion. `None` if the number
-    /// is unknown, as in an overlay.
+    /// is unknown, as in an overlay (a cluster without a full member list).
     #[must_use]
     pub fn incarnation(&self) -> Option<u32> {
         self.incarnation

@@ -44,7 +44,8 @@ pub struct Metrics {
     pub separations: u64,
     /// Searches that this node has attempted.
     pub searches: u64,
-    /// Rounds of an overlay's size estimator that had a result.
+    /// Rounds of the cluster size estimator that had a result. Only a node in an
+    /// [overlay](super::Config::overlay) estimates the size.
     pub estimates: u64,
     /// Rounds of the size estimator that had no result.
     pub failed_estimates: u64,

@@ -61,7 +61,8 @@ impl RollCall {
 
     pub(super) fn on_timeout(&mut self, view: &NodeView, transport: &mut Transport) {
         if let Some(timer) = self.host.pop_due(view.now) {
-            // Even after a pause, the members have a whole period to reply.
+            // Count the next timeout from now. Even if this process was paused, the members then
+            // have a whole period to reply.
             self.host.ignore_lateness();
             self.step(view, transport, timer);
         }

@@ -1,4 +1,8 @@
-//! What a node offers to its application. Each service owns its state, and acts through a [`Cx`].
+//! The services that a node offers to its application, such as broadcast, the replicated map and
+//! topics.
+//!
+//! Each service owns its state. The endpoint passes it a context, [`Cx`], through which it reads
+//! the member list, sends frames and emits events.
 
 mod bottlenecks;
 pub(super) mod broadcast;

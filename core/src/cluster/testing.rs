@@ -71,7 +71,7 @@ impl Fixture {
         self.lifecycle.request(&self.view, &mut self.transport, request);
     }
 
-    /// The view learns that a member has failed.
+    /// Marks a member as failed in the node's view.
     pub(crate) fn fail(&mut self, member: u16) {
         let notice = Notice::Failed { peer: peer(member), cause: Cause::Silence };
         self.view.on_list_notice(&mut EventSink::default(), &notice);
@@ -94,7 +94,7 @@ impl<S> Pair<S> {
         Self([Fixture::joined(1, &[2]), Fixture::joined(2, &[1])].map(with_service))
     }
 
-    /// Acts on the service of the node 1 or 2.
+    /// Runs `act` on the service of `node`, which is 1 or 2.
     pub(crate) fn at<T>(&mut self, node: usize, act: impl FnOnce(&mut S, &mut Cx<'_>) -> T) -> T {
         let (fixture, service) = &mut self.0[node - 1];
         act(service, &mut fixture.cx())

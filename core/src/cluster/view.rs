@@ -57,7 +57,8 @@ pub(crate) struct NodeView {
     /// The members on the list for which the application has had an [`Event::Joined`].
     reported: BTreeSet<SocketPeer>,
     pub(super) separations: Separations,
-    /// Whether the application has shards that it has not stopped.
+    /// Whether the application still runs shards of some placement. If so, the node may send
+    /// queries even while it is leaving.
     pub(super) runs_shards: bool,
 }
 
@@ -219,7 +220,8 @@ impl NodeView {
     ) -> Option<SocketPeer> {
         use MemberState::{Alive, Failed, Left, Suspected};
         use membership::Notice;
-        // The machine may have changed the member again within the same step.
+        // The membership protocol may have changed the member again since it emitted this notice,
+        // so read the member's current state.
         let live =
             |id| Some(self.describe(id)).filter(Member::is_live).map_or(Alive, |it| it.state);
         let (event, id, change): (fn(Member) -> Event, _, _) = match *notice {
@@ -346,7 +348,7 @@ mod tests {
             (view.take_change(), view.summary.alive)
         };
         assert_eq!([review(&mut view), review(&mut view)], [(true, 3), (false, 3)]);
-        // The list has no notice for this.
+        // The membership protocol emits no notice when this node itself leaves.
         let leave = crate::Event::Request(Request::leave());
         crate::driver::Host::new(TICK, 0).step(view.now, &mut view.node, leave).for_each(drop);
         assert_eq!([review(&mut view), review(&mut view)], [(true, 2), (false, 2)]);

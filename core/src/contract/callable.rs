@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Peer, Protocol};
 
-/// A protocol that answers calls. A call is a request, and its answer is a notice with the same [`CallId`].
+/// A protocol that answers calls. The application begins a call with a request. The protocol
+/// answers with a *notice* (an output to the application) that has the same [`CallId`].
 ///
 /// The [hosting node](crate::cluster::hosting) delivers each answer to its caller instead of
 /// queueing it as a notice. Late answers are dropped. The protocol is not told when a caller gives
@@ -27,8 +28,8 @@ pub trait Callable<P: Peer>: Protocol<P> {
 
 /// Identifies a call within one run of a node.
 ///
-/// Ids count up from a 63-bit hash of the node's address and epoch. An answer with an id from
-/// another node or an earlier run therefore matches no call, and is delivered as an ordinary
-/// notice.
+/// Ids count up from a 63-bit hash of the node's address and epoch (its start time). An answer with
+/// an id from another node or an earlier run therefore matches no call, and is delivered as an
+/// ordinary notice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct CallId(pub u64);

@@ -1,4 +1,6 @@
 //! The input and the output of a state machine: events and effects.
+//!
+//! A *step* is the handling of one event. A *notice* is an output for the application.
 
 use alloc::borrow::Cow;
 use alloc::collections::VecDeque;

@@ -22,8 +22,8 @@ pub const MAX_FAILED: u32 = 64;
 
 /// A node's view: the peers that it talks to, its *neighbours*.
 ///
-/// It holds at most `capacity` peers, never the node itself, and at most one [epoch](Peer) of each
-/// address. They are in insertion order, which has no meaning.
+/// The view holds at most `capacity` peers, never the node itself, and at most one [epoch](Peer) of
+/// each address. The peers are kept in insertion order, which has no meaning.
 ///
 /// **A view remembers failed peers.** A peer that does not answer is removed, but other nodes still
 /// know it and gossip about it. Two nodes could then pass a dead peer back and forth for ever: each
@@ -99,8 +99,8 @@ impl<P: Peer> Neighborhood<P> {
         view
     }
 
-    /// The full views of a cluster in which each node knows all others, in the order of `peers`.
-    /// Duplicates are left out, and so are further epochs of an address.
+    /// Creates one view for each of `peers`, in the same order. Each view contains all the other
+    /// peers. Of several peers with the same address, only the first is used.
     ///
     /// The views share one list. A view that changes gets a copy of its own.
     pub fn complete(peers: impl IntoIterator<Item = P>) -> impl Iterator<Item = Self> {
@@ -334,7 +334,8 @@ mod tests {
         assert_eq!((view.add(1), view.failed()), (Err(NotAdded::Failed), &[1][..]));
     }
 
-    /// A view of two that remembers the failure of 9, and then notes these failures in one step.
+    /// Creates a view of capacity 2 in which peer 9 has failed. Then lets the given peers fail
+    /// within one step, and returns the failures that the view remembers.
     fn failures_after_9(in_one_step: [u8; 2]) -> Vec<u8> {
         let mut view = Neighborhood::new(0_u8, 2);
         assert_eq!(view.add(9), Ok(()));

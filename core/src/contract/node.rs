@@ -1,4 +1,6 @@
 //! The state machine that is model-checked, simulated and run on sockets.
+//!
+//! A node's *view* is its set of neighbours, and a *step* is the handling of one event.
 
 use core::cell::Cell;
 
@@ -152,8 +154,9 @@ pub fn run_hosted<P: Peer, X: Protocol<P>>(
     effects
 }
 
-/// Counts the entries of `changes[reactions..]` that undo an earlier entry. `Up` and `Down`
-/// alternate for each peer, so any later change of the same peer undoes the previous one.
+/// Counts the view changes that undo an earlier change of the same step. Only the changes from
+/// index `reactions` on are counted. `Up` and `Down` alternate for each peer, so any repeated
+/// change of a peer undoes its previous change.
 fn undone<P: Peer>(changes: &[Change<P>], reactions: usize) -> u32 {
     let undoes = |&at: &usize| changes[..at].iter().any(|it| it.peer() == changes[at].peer());
     (reactions..changes.len()).filter(undoes).count() as u32

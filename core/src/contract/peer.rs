@@ -87,9 +87,11 @@ pub trait Peer:
         self.is_contact()
     }
 
-    /// A hash of the peer's address, by which a view indexes its peers. All epochs of an address
-    /// must have the same hint; different addresses should have different ones. Either all peers of
-    /// a type have a hint or none has; without hints the view does a linear search.
+    /// A hash of the peer's address, by which a view indexes its peers.
+    ///
+    /// All epochs of an address must have the same hash, and different addresses should have
+    /// different hashes. A type must return `Some` either for all its values or for none. With
+    /// `None`, the view does a linear search.
     fn place_hint(&self) -> Option<u32> {
         None
     }
@@ -277,7 +279,8 @@ mod tests {
         assert_eq!((3_u32.to_contact(), 3_u32.names_no_process()), (3, false));
     }
 
-    /// Released programs call the old names, and released types define them.
+    /// Code written for earlier releases may call the former method names, or implement them for
+    /// its own peer types.
     #[test]
     #[expect(deprecated, reason = "the old names are tested")]
     fn the_former_names_still_work() {

@@ -37,7 +37,8 @@ pub trait Protocol<P: Peer>:
     /// storage.
     const IS_DURABLE: bool = false;
 
-    /// The node starts; its first neighbours are in the view, and cause no [`on_neighbor`](Self::on_neighbor).
+    /// Called when the node starts. The initial neighbours are already in the view, and
+    /// [`on_neighbor`](Self::on_neighbor) is not called for them.
     ///
     /// A timer that is set here fires early, after a uniformly random fraction of its delay. This
     /// jitter keeps nodes that start together from staying synchronised. The driver adds it,
@@ -388,7 +389,8 @@ fn choose<T: Copy>(
     choose_by(list.len(), |at| list[at], count, random, chosen);
 }
 
-/// As [`choose`], from a list of this length whose elements `element` returns.
+/// Like [`choose`], for a list that is given by its `length` and a function from position to
+/// element.
 fn choose_by<T>(
     length: usize,
     element: impl Fn(usize) -> T,

@@ -14,8 +14,9 @@ use serde::{Deserialize, Serialize};
 
 /// The maximum fanout: the number of peers that one draw can select.
 ///
-/// This is enough for very large clusters: with `ln 1e6 + 18 = 32` targets per node, a broadcast
-/// reaches all of a million nodes with probability 1 - e^-18.
+/// This is enough for very large clusters. With a fanout of `ln N + c`, a broadcast reaches all `N`
+/// nodes with a probability of about `1 - e^-c`. For a million nodes, a fanout of 32 gives
+/// `c = 18`.
 pub const MAX_FANOUT: usize = 32;
 
 /// Positions in a list, ascending and distinct.
@@ -255,7 +256,7 @@ pub struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    /// Records the draws that `source` answers in `draws`.
+    /// Forwards each draw to `source`, and appends the draw with its outcome to `draws`.
     pub fn new(source: &'a mut dyn Randomness, draws: &'a mut Vec<Draw>) -> Self {
         Self { source, draws }
     }
@@ -375,8 +376,8 @@ mod tests {
         assert!(Bias::new(3, 2).is_err() && Bias::new(0, 0).is_err());
     }
 
-    /// All subsets are equally frequent: chi-square exceeds `limit` with probability 1e-4. The seed
-    /// is fixed.
+    /// Asserts that all subsets are about equally frequent, by a chi-square test with a fixed seed.
+    /// A uniform source exceeds `limit` with probability 1e-4.
     fn is_uniform(size: usize, of: u32, subsets: usize, limit: f64) {
         let mut source = rng(1);
         let mut counts: BTreeMap<Positions, f64> = BTreeMap::new();

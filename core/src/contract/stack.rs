@@ -1,9 +1,9 @@
 //! Stacks of protocols that share one neighbourhood (Figure 1 in Eugster et al., 2007).
 //!
-//! A layer reports notices. The wiring of the stack turns each of them into a request to another
-//! layer, or into a notice to the application, so layers never refer to each other.
-//! [`stack!`](crate::stack!) generates the enums and the dispatch. The result is a [`Protocol`]
-//! like any other.
+//! Each protocol in a stack is a *layer*, and its local outputs are called *notices*. The stack
+//! routes each notice either to another layer, as a request, or to the application. Layers
+//! therefore never refer to each other. [`stack!`](crate::stack!) generates the enums and the
+//! dispatch. The result is a [`Protocol`] like any other.
 
 use alloc::vec::Vec;
 use core::cell::Cell;
@@ -47,7 +47,7 @@ impl<R> Pending<R> {
     }
 }
 
-/// Removes the requests, the oldest first. Further ones may be added in between.
+/// Yields the requests, oldest first. More requests may be queued between calls of `next`.
 impl<R> Iterator for Pending<R> {
     type Item = R;
 
@@ -157,8 +157,8 @@ impl<P: Peer, S: Protocol<P>> Context<'_, P, S> {
 ///
 /// Each line is `field: Variant(Protocol) => route`:
 /// - the field that holds the layer,
-/// - the layer's variant in the stack's `Message`, `Timer` and `Request`, which the macro defines,
-///   so a module can hold only one stack,
+/// - the layer's variant in the enums `Message`, `Timer` and `Request` (the macro defines these
+///   enums, so a module can hold only one stack),
 /// - the layer's type,
 /// - the function that returns the destination of each of its notices.
 ///
@@ -330,7 +330,8 @@ macro_rules! stack {
                 }
             }
 
-            /// The request of the first layer that has one.
+            /// Asks the layers in order, and returns the first backpressure request that one of
+            /// them provides.
             fn backpressure(&self, on: bool) -> Option<Request<$P>> {
                 None$(.or_else(|| {
                     <$Layer as $crate::Protocol<$P>>::backpressure(&self.$field, on)

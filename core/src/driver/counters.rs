@@ -1,4 +1,8 @@
 //! The counters of a node. Everything that a node drops is counted.
+//!
+//! A *frame* is an encoded message with its header. An *epoch* distinguishes successive processes
+//! at one address. A *step* is the state machine's handling of one event, and a *notice* is its
+//! output to the application.
 
 use serde::Serialize;
 

@@ -4,6 +4,9 @@
 //! A *frame* is an encoded message with its header. A datagram carries either one frame, possibly
 //! encrypted, or a handshake message. It may begin with an *envelope*, which states the sender's
 //! advertised address in case NAT has changed the source address.
+//!
+//! A *path* is the reliable, congestion-controlled channel to one peer, which is built on this
+//! layer. Each *packet* of a path travels in one frame.
 
 use core::net::SocketAddr;
 use core::ops::Range;
@@ -59,8 +62,8 @@ pub(crate) struct Datagrams {
     /// lifetime.
     ageing_deadline: Option<Duration>,
     gate: Gate,
-    /// The longest frame with a packet of a path. It exceeds `max_datagram` only if the node
-    /// discovers the MTUs of its paths.
+    /// The size limit for a frame that carries a path's packet. It exceeds `max_datagram` only if
+    /// path MTU discovery is on.
     pub(crate) max_packet: usize,
     /// The memory that the payloads of received frames share.
     frames: BytesMut,
@@ -313,7 +316,8 @@ impl Datagrams {
         self.accept_through(now, self.gate, source, frame)
     }
 
-    /// As `accept`, for a frame with a packet of a path.
+    /// Like `accept`, for a frame that carries a path's packet. The size limit is then
+    /// `max_packet`.
     pub(crate) fn accept_packet<M: Wire>(
         &mut self,
         now: Duration,
@@ -376,7 +380,7 @@ impl Datagrams {
         opened
     }
 
-    /// Decodes a frame, unless the gate refuses it.
+    /// Validates and decodes a frame with `gate`, and counts the frame as accepted or refused.
     fn admit<M: Wire>(
         &mut self,
         now: Duration,

@@ -10,9 +10,10 @@ use crate::{Epoch, SocketPeer};
 /// Validates and decodes incoming frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Gate {
-    /// The node's cluster.
+    /// The name of the node's cluster.
     pub label: Label,
-    /// The node's epoch.
+    /// The node's epoch, which distinguishes this process from earlier and later processes at the
+    /// same address.
     pub epoch: Epoch,
     /// The largest datagram that is accepted, in bytes.
     pub max_datagram: usize,

@@ -2,9 +2,9 @@
 //! notices, and returns its messages to the caller. Every state machine of a node runs in a
 //! [`Host`].
 //!
-//! A *step* handles one event. The main state machine owns the *view*, the set of neighbours. The
-//! other machines run *beside* it, and only read the view. In a recorded trace, each of these other
-//! machines has a *section* of its own.
+//! A *step* handles one event, and a *notice* is an output for the local node. The main state
+//! machine owns the *view*, the set of neighbours. The other machines run *beside* it, and only
+//! read the view. In a recorded trace, each of these other machines has a *section* of its own.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -200,7 +200,8 @@ mod tests {
     use crate::transport::testing::peer;
     use crate::{Context, Never, Ticks};
 
-    /// In each period it tries to add a neighbour, and reports whether it could.
+    /// A test protocol that tries to add a neighbour in each period, and reports whether it
+    /// succeeded.
     #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
     struct Adder;
 

@@ -30,16 +30,17 @@ pub enum Mismatch {
         /// The limit of the peer, if it has announced it.
         theirs: Option<usize>,
     },
-    /// Only one of the two runs the overlay.
+    /// One node runs the overlay (a partial view of the cluster), and the other keeps a full member
+    /// list.
     Overlay {
         /// Whether this node runs the overlay.
         ours: bool,
     },
-    /// The labels differ.
+    /// The labels, which name the nodes' clusters, differ.
     Label,
     /// Authentication with a common key failed: the labels differ, or the datagram was modified.
     NotAuthentic,
-    /// Only one of the two has a key.
+    /// Only one of the two nodes has a key.
     Encryption {
         /// Whether this node has a key.
         ours: bool,
@@ -66,7 +67,7 @@ pub enum Mismatch {
         /// The name of the limit.
         setting: &'static str,
     },
-    /// One of the two requires forward secrecy, and the other does not offer it.
+    /// One node requires forward secrecy, and the other does not offer it.
     ForwardSecrecy {
         /// Whether this node requires it.
         ours: bool,

@@ -121,8 +121,8 @@ impl Outbound {
         }
     }
 
-    /// Forbids the fragmentation of the datagram at `position`, if one was queued there and the
-    /// `length` of its frame exceeds `max_datagram`.
+    /// Marks the datagram at `position` in the queue as "don't fragment" if its frame's `length`
+    /// exceeds `max_datagram`. Does nothing if no datagram was queued at that position.
     fn mark_if_large(&mut self, position: usize, length: usize) {
         if length > self.max_datagram && position < self.queue.end() {
             self.queue.forbid_fragmentation(position);

@@ -21,7 +21,7 @@
 
 mod aead;
 mod backlog;
-// These two are public for the model checker, and no part of the stable API.
+// `crypto` and `handshake` are public for the model checker. They are not part of the stable API.
 #[doc(hidden)]
 pub mod crypto;
 mod encryption;
@@ -99,8 +99,10 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// A node of the cluster with this label. Without keys it validates addresses, and encrypts nothing. It has no
-    /// [`ForwardSecrecy`], which needs the clock of a [`Driver`](super::Driver).
+    /// Creates the sessions of a node in the cluster named `label`.
+    ///
+    /// Without keys, the node validates addresses, but encrypts nothing. [`ForwardSecrecy`] is off,
+    /// because it needs the clock of a [`Driver`](super::Driver).
     ///
     /// `secret` must be unpredictable, and new for each process. Reusing a secret would reuse
     /// nonces.
@@ -285,7 +287,8 @@ impl Sessions {
         self.handshake.is_ageing()
     }
 
-    /// Lets the sessions with forward secrecy grow older by [`exchange::AGEING`].
+    /// Adds one [`exchange::AGEING`] interval to the age of each session with forward secrecy, and
+    /// drops the sessions that have expired.
     pub(super) fn age(&mut self) {
         self.noise.age(&mut self.handshake);
     }

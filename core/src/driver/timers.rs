@@ -101,7 +101,7 @@ fn rest_of_period(late: Duration, period: Duration) -> (Duration, u64) {
     if period == 0 {
         return (Duration::ZERO, 0);
     }
-    // Within `LONGEST_DELAY`, so the nanoseconds fit.
+    // The period is at most `LONGEST_DELAY`, so its nanoseconds fit into a `u64`.
     (Duration::from_nanos((period - late % period) as u64), (late / period) as u64)
 }
 
@@ -140,7 +140,8 @@ mod tests {
         let phases: Vec<_> = (0..1000).filter_map(phase).collect();
         assert!(phases.iter().all(|&phase| Duration::ZERO < phase && phase <= 10 * SECOND));
         let early = phases.iter().filter(|&&phase| phase <= SECOND).count();
-        // Binomial(1000, 1/10), and within five standard deviations.
+        // `early` follows Binomial(1000, 1/10). The range allows five standard deviations around
+        // the mean of 100.
         assert!((53..=147).contains(&early), "{early} of 1000 in the first tenth");
     }
 

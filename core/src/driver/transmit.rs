@@ -110,8 +110,8 @@ impl Transmits {
             .map(|it| (it.to.address(), it.bytes.len()))
     }
 
-    /// Adds the counters of what was sent to `total`, and takes all datagrams of `queue`. Returns
-    /// whether there were any.
+    /// Adds this buffer's send counters to `total`. Then moves all datagrams from `queue` into this
+    /// buffer, and returns whether there were any.
     pub(super) fn refill(&mut self, queue: &mut TransmitQueue, total: &mut Outgoing) -> bool {
         let Outgoing { sent, bytes, greetings, failures, .. } = core::mem::take(&mut self.count);
         total.sent += sent;
@@ -217,7 +217,8 @@ impl TransmitQueue {
         }
     }
 
-    /// Removes the next datagrams and counts them as sent. Those to the same peer keep their order.
+    /// Removes the next datagrams and counts them as sent. Datagrams to the same peer keep their
+    /// order.
     pub(super) fn pop(
         &mut self,
         max_datagrams: usize,

@@ -40,7 +40,7 @@ impl KeyRing {
     /// Adds a key, which is not active yet.
     ///
     /// # Errors
-    /// When there are [`MAX_KEYS`] others.
+    /// If the ring already holds [`MAX_KEYS`] other keys.
     pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
         if self.key(key.id()).is_some() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! HMAC-SHA-256.
+//! A wrapper around HMAC-SHA-256, used to derive keys and to authenticate handshake messages.
 
 use core::fmt;
 

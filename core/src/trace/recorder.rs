@@ -60,8 +60,9 @@ pub(crate) struct SectionRecorder {
 }
 
 impl SectionRecorder {
-    /// Begins a section with the machine's current state. If that takes more than half of the
-    /// remaining budget, the machine is not recorded, which leaves space for the others.
+    /// Begins a section with the machine's current state. If that state takes more than half of the
+    /// remaining budget, the machine is not recorded. This leaves space for the node's other
+    /// machines.
     pub(crate) fn new(section: Section, budget: &Budget, machine: &impl Serialize) -> Self {
         let state = postcard::to_allocvec(machine).ok().filter(|it| it.len() <= budget.left() / 2);
         let (is_cut, steps) = (state.is_none(), state.unwrap_or_default());

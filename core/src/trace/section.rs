@@ -79,7 +79,7 @@ pub enum SectionError {
     /// version.
     #[error("it was recorded with version {0}; replay it with that version")]
     Version(String),
-    /// Another release has written the section, in a layout that this one does not know.
+    /// Another release has written the section, in a layout that this release cannot read.
     #[error("another release of rumormill has recorded it; replay it with that release")]
     Format,
     /// The protocol panicked during the recording, but not during the replay. The field is the

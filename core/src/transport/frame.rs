@@ -1,5 +1,5 @@
-//! The frames that endpoints exchange: the messages of the protocol stack, the services and the
-//! paths.
+//! The frames that endpoints exchange. A frame carries a message of the protocol stack, of a
+//! service, or of a *path* (the reliable channel to one peer).
 //!
 //! The first byte selects the layer. Early builds of 0.1.0 drop an [`Extension`] frame with a
 //! warning. Such a frame is therefore sent only in three cases: in reply to a node that runs a
@@ -89,13 +89,13 @@ impl FrameKind {
 pub(crate) enum Extension {
     /// Answers the announcement of a node that joins.
     Status { stage: Stage, digest: u32, expected_size: Option<u32> },
-    /// Confirms what applications have processed.
+    /// Requests or carries an acknowledgement that an application has processed broadcasts.
     Processing(reach::Message),
     /// Asks the receiver to pass a receipt on.
     Relay { to: SocketPeer, receipt: Receipt },
     /// A receipt that the sender relays for `from`.
     Relayed { from: SocketPeer, receipt: Receipt },
-    /// The sender's own receipt.
+    /// A receipt that is sent directly, without a relay.
     Receipt(Receipt),
     /// Asks whether the receiver knows this seed.
     ///
@@ -123,7 +123,8 @@ pub(crate) struct WritesAsk {
     pub(crate) writer: u128,
     pub(crate) have: u64,
     pub(crate) stored: u64,
-    /// Whether the writes should have arrived by now.
+    /// Whether this request repeats an earlier one. The writes should then have arrived, so a
+    /// receiver that lacks them starts anti-entropy.
     pub(crate) is_retry: bool,
 }
 

@@ -31,8 +31,8 @@ use crate::util::budget::{self, MemoryBudget};
 /// clients.
 const CAPACITY: usize = 10_000;
 
-/// The maximum number of broadcast messages queued on one path: the flow-control windows of 32
-/// origins.
+/// The maximum number of broadcast messages queued on one path. This is enough for the full
+/// flow-control windows of 32 broadcasting nodes.
 const QUEUE: usize = 8192;
 /// The maximum number of broadcast messages queued on all paths together, which take about 10 MB.
 const ALL_QUEUES: usize = 65_536;
@@ -92,7 +92,7 @@ pub(crate) struct Paths {
     pub(super) discovers_mtu: bool,
     /// The MTU probes that the latest flush has found due.
     pub(super) mtu_probes: Vec<(SocketPeer, MtuMessage)>,
-    /// The round trips of all paths, as a guess for a new one.
+    /// A round-trip estimate over all paths, used as the initial guess for a new path.
     typical: Rtt,
     /// The first chunk number of a new path. It exceeds all numbers used on paths that were
     /// dropped. A peer may still remember such a path, and would mistake reused numbers for
@@ -108,7 +108,8 @@ pub(crate) struct Paths {
     reassembling_in_lanes: usize,
     /// The memory of all incomplete frames.
     allocated: usize,
-    /// The paths on which many bulk frames may wait.
+    /// The paths that may be backlogged with bulk frames. The `backlogged` method filters out the
+    /// paths whose queues have shrunk since.
     backlogged: BTreeSet<SocketPeer>,
     scratch: Scratch,
     pub(super) budget: MemoryBudget,
@@ -119,7 +120,8 @@ pub(crate) struct Paths {
     pub(crate) refused: Vec<(SocketPeer, FrameKind)>,
     /// The number of broadcast messages that were dropped because a queue was full.
     pub(crate) discarded: u64,
-    /// Everything else that was dropped.
+    /// The number of messages, frames and chunks that were dropped, apart from those counted in
+    /// `discarded`.
     pub(crate) dropped: u64,
 }
 
@@ -355,7 +357,8 @@ impl Paths {
         };
         let (before, elsewhere) = (incoming.buffered(), self.allocated - incoming.allocated());
         let frame = incoming.join(fragment, *total < REASSEMBLY);
-        // Even a short frame may span two chunks.
+        // A frame counts as long only once it exceeds a whole datagram. Being incomplete is not
+        // enough, since even a short frame may span two chunks.
         let is_long = incoming.buffered() > self.max_datagram;
         if is_long && self.budget.is_limited() {
             let kind = FrameKind::of(incoming.beginning());
@@ -383,7 +386,7 @@ impl Paths {
         }
     }
 
-    /// Frees the memory of idle paths, and forgets those to former neighbours.
+    /// Frees the memory of idle paths, and removes the idle paths to former neighbours.
     pub(super) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
         self.watched.retain(|peer| {
             let path = self.table.get_mut(peer).expect("only a review removes a path");
@@ -554,7 +557,8 @@ impl Paths {
 /// bytes.
 fn capacity(budget: MemoryBudget, kind: FrameKind, others: usize) -> usize {
     match kind {
-        // Subscriptions are never refused, since their sender would wait for ever.
+        // A peer's announcement of its topic subscriptions is never refused, since the peer would
+        // wait for ever for the acknowledgement.
         FrameKind::Subscriptions => usize::MAX,
         FrameKind::MapQuery | FrameKind::Gaps => budget.cap(budget::DENSE_FRAME, usize::MAX),
         _ => budget.cap(budget::FRAMES, usize::MAX).saturating_sub(others),

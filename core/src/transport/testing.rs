@@ -1,4 +1,4 @@
-//! Transports on a network without loss or delay.
+//! Test helpers that connect two transports in memory, without loss or delay.
 
 use alloc::vec::Vec;
 use core::iter;

@@ -1,3 +1,5 @@
+//! Tests of `Transport`: delivery between two nodes, batching, and the limits of its queues.
+
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -198,7 +200,8 @@ fn a_garbled_message_is_counted_and_costs_only_the_rest_of_its_chunk() {
 #[test]
 fn long_frames_leave_in_full_batches() {
     let (mut one, mut two) = (transport(1), transport(2));
-    // This opens the congestion window, and takes all varints past a change of their length.
+    // Warm up the path. This opens the congestion window. It also advances the packet counters far
+    // enough that their varints keep the same length during the test.
     (0..3).for_each(|_| send(&mut one, 1 << 20));
     deliver(&mut one, &mut two);
     (0..10).for_each(|_| send(&mut one, 30_000));

@@ -12,7 +12,8 @@ pub(crate) const SMALLEST: usize = 128_000;
 /// so the node stays within such a limit only if some services are idle.
 const UNIT: usize = 256_000;
 
-/// A part's allowance per [`UNIT`] of the memory limit. A part never gets more than its default.
+/// The allowance of one buffer or table per [`UNIT`] of the memory limit. However high the limit
+/// is, the buffer never exceeds its default size.
 #[derive(Clone, Copy)]
 pub(crate) struct Share(u64);
 
@@ -26,7 +27,8 @@ pub(crate) const PEERS: Share = Share(24);
 
 /// The bytes of broadcast data that are stored for retransmission, as datagram-sized *segments*.
 pub(crate) const STORE: Share = Share(26_400);
-/// The number of broadcast origins that are tracked. Each occupies at least one stored segment.
+/// The number of *origins* (senders of broadcasts) that are tracked. Each occupies at least one
+/// stored segment.
 pub(crate) const ORIGINS: Share = Share(16);
 /// The segments in flight from each origin.
 pub(crate) const CREDIT: Share = Share(4);
@@ -40,7 +42,7 @@ pub(crate) const REQUESTS: Share = Share(8);
 
 /// The bytes of the map's entries.
 pub(crate) const MAP: Share = Share(8000);
-/// The intervals in the map's set of seen writes.
+/// The number of ranges in which the map records the ids of the writes that it has seen.
 pub(crate) const INTERVALS: Share = Share(128);
 
 /// The queued bytes at which backpressure begins. The same limit applies to a batch of map entries,
@@ -57,13 +59,14 @@ pub(crate) const ALLOWANCE: Share = Share(2000);
 /// The bytes of unread events. Backpressure stops messages long before this limit.
 pub(crate) const EVENTS: Share = Share(16_000);
 
-/// The bytes of incomplete frames, in all paths. A copy of the whole map is one frame.
+/// The bytes of partly received frames from all peers together. This equals `MAP`, because a copy
+/// of the whole map arrives as one frame.
 pub(crate) const FRAMES: Share = MAP;
 /// The maximum encoded size of a map query or of a report of lost publications, in bytes. The limit
 /// is low because these frames grow about tenfold when decoded.
 pub(crate) const DENSE_FRAME: Share = Share(1200);
-/// The bytes in flight on all paths together. Above this limit, each path may have only one
-/// datagram in flight.
+/// The bytes in flight to all peers together. Above this limit, only one datagram may be in flight
+/// to each peer.
 pub(crate) const IN_FLIGHT: Share = Share(3000);
 
 /// The memory limit of a node, if it has one.

@@ -58,7 +58,7 @@ impl PeerIndex {
             let is_other = |known: &P| peer.supersedes(known) || known.supersedes(peer);
             return peers.iter().position(is_other);
         };
-        // A view holds one epoch of each address, so the first match is the only one.
+        // The list holds at most one epoch of each address, so the first match is the only one.
         let shares_address = |at: usize| peers[at].shares_place_with(peer);
         self.0.find(spread(hint), shares_address).filter(|&at| peers[at] != *peer)
     }
@@ -85,7 +85,7 @@ impl Hash for PeerIndex {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// An index of a list with one item per peer. Like `PeerIndex`, all values compare equal.
+/// An index of a list with one item per peer. As with `PeerIndex`, any two indexes compare equal.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Positions<P>(HashMap<P, u32>);

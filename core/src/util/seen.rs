@@ -63,7 +63,7 @@ pub enum Refusal {
 #[serde(bound = "", try_from = "Unindexed<P>", into = "Unindexed<P>")]
 pub struct Seen<P: Peer> {
     memory: Memory,
-    /// In the order in which they were first seen.
+    /// The remembered origins, in the order in which they were first seen.
     origins: Vec<Origin<P>>,
     /// The position of each origin. It is used once a linear search would be slower.
     positions: Index,
@@ -186,7 +186,8 @@ impl<P: Peer> Seen<P> {
 
     fn remember(&mut self, origin: Origin<P>) {
         if self.origins.is_empty() {
-            // In many clusters only one node broadcasts.
+            // Allocate space for just one origin at first, since in many clusters only one node
+            // broadcasts.
             self.origins.reserve_exact(1);
         }
         self.origins.push(origin);

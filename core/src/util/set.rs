@@ -8,10 +8,12 @@ pub const SET: &str = "rumormill set";
 /// Serialises a list and marks that its order has no meaning. Use it with
 /// `#[serde(serialize_with)]`.
 ///
-/// Mark every list of peers, or of values that contain peers, in a state or a message, unless the
-/// protocol acts on its order. This includes lists that are sorted by value. States that differ
-/// only in the order of such lists, or in the names of peers, can then count as one state in the
-/// model checker (symmetry reduction).
+/// Use this for every list in a protocol's state or messages that contains peers, directly or
+/// within other values. That includes sorted lists. The exception is a list whose order affects the
+/// protocol's behaviour.
+///
+/// The mark lets the model checker merge states that differ only in the order of such lists, or in
+/// the names of peers (symmetry reduction).
 ///
 /// The list is not sorted for serialisation, since that would bias a protocol that takes the first
 /// element towards certain peers. Formats such as postcard and JSON write a marked list like any

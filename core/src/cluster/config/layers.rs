@@ -1,4 +1,7 @@
 //! Builds the protocol stack from a [`Config`], and derives the settings of each layer.
+//!
+//! An *overlay* is a cluster whose nodes know only a few neighbours (a *partial view*) instead of
+//! all members. A *client* uses a cluster without becoming a member.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -49,7 +52,8 @@ impl Preset {
     }
 }
 
-/// For simulations, benchmarks and stacks of your own. A tick is a millisecond.
+/// These methods expose the protocol stack and its settings, for simulations, benchmarks and stacks
+/// of your own. A tick is a millisecond.
 impl Config {
     /// Builds the state machine of a node that joins through `seeds`. To join a running cluster,
     /// give its driver this [`label`](Self::label), too.
@@ -145,8 +149,8 @@ impl Config {
         // tracks only its own stream. In an overlay, however, clients are neighbours of other
         // nodes, and need slots for other streams too.
         if !self.client || self.overlay.is_some() {
-            // Each tracked origin takes a stream slot. A small store has few slots, so it reserves
-            // half of them for neighbours instead of a fifth.
+            // Each tracked origin takes a stream slot. Normally a fifth of the slots is reserved
+            // for neighbours. A small store has few slots, so it reserves half of them.
             let (slots, reserve) =
                 if is_small { (settings.store * 3 / 4, 2) } else { (settings.store / 2, 5) };
             settings.streams = u32::from(self.limits().origins).min(slots) as u16;
@@ -245,19 +249,22 @@ impl Config {
             startup: ticks(period * (backoff + 1)),
             founding: Some(lifecycle::FOUNDING_INTERVALS),
             seed_retry: ticks(period * backoff.saturating_sub(1)),
-            // Long enough for several attempts, but shorter than the default join timeout.
+            // The search for members known before a restart is long enough for several attempts,
+            // but shorter than the default join timeout.
             search: ticks(Duration::from_secs(5)),
-            // As long as a failed member stays on the list.
+            // This retention equals the time for which a failed member stays on the member list.
             retention: ticks(period * self.membership().remember.into()),
             // Together, the attempts leave time for a handshake at the longest round trip of any
             // preset.
             retry: ticks(period / 10),
             attempts: 20,
             flush_delay: ticks(2 * BATCHING_DELAY),
-            // Frequent retries give even a flush with a short timeout several attempts.
+            // A leaving node *flushes*: it asks the members to acknowledge its messages. Frequent
+            // retries allow several attempts even if the timeout for leaving is short.
             flush_retry: ticks(Duration::from_millis(100)),
             flush_attempts: 5,
-            // A distant node answers in this time, even if a datagram is lost.
+            // A leaving node may need handshakes to announce its departure. Even a distant node
+            // answers within this time, allowing for a lost datagram.
             linger: ticks(Duration::from_millis(400)),
         }
     }

@@ -37,7 +37,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The slots for confirmations, including a reserve for requirements that hold few of them.
+    /// The maximum number of confirmations in progress, including a reserve. When one delivery
+    /// requirement has filled the regular slots, the reserve lets other requirements proceed.
     pub(crate) fn confirmations_with_reserve(self) -> u32 {
         self.confirmations.saturating_add(self.confirmations / 4)
     }

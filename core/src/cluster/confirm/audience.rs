@@ -61,7 +61,8 @@ fn needs_majority(requirement: &Requirement) -> bool {
     applies && at_least.is_none() && *share > 0.5
 }
 
-/// The share of this many recipients that meets a requirement.
+/// The share of the recipients that must acknowledge to meet `requirement`. `recipients` is their
+/// number.
 pub(crate) fn required_share(
     requirement: &Requirement,
     recipients: usize,

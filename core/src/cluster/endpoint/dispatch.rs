@@ -296,8 +296,8 @@ impl Endpoint {
                 Warning::TooManyMembers(live),
             );
         }
-        // Failed members may be forgotten only while a majority is live. During a roll call, that
-        // majority is in doubt, so wait for the result.
+        // Failed members may be removed for good (*forgotten*) only while a majority is live.
+        // During a roll call, that majority is in doubt, so wait for the result.
         if !self.roll_call.is_calling() {
             let expired = self.lifecycle.expired(&self.view);
             self.announce_departures(&expired);
@@ -317,7 +317,8 @@ impl Endpoint {
         self.follow_lifecycle();
     }
 
-    /// Lets a node that joins or leaves act on the input that it has just handled.
+    /// Advances a join or a departure that is in progress. The input that the node has just handled
+    /// may have completed the work that the life cycle was waiting for.
     pub(super) fn continue_lifecycle(&mut self) {
         let machine = self.lifecycle_view().machine;
         if !machine.is_in_transition() {

@@ -1,4 +1,7 @@
 //! The methods of `Endpoint` for [hosted protocols](crate::cluster::hosting).
+//!
+//! A *hosted protocol* is a protocol of the application that runs inside the node. A *step* is one
+//! run of one of its handlers, and a *notice* is its output to the application.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -56,7 +59,8 @@ impl Endpoint {
         self.protocol_call_with::<X>(now, name, &request, |it| Some(X::answer(it)?.0), timeout)
     }
 
-    /// Shared with the stress test; not part of the public API.
+    /// Like `protocol_call`, but takes functions in place of the `Callable` trait. Shared with the
+    /// stress test; not part of the public API.
     #[doc(hidden)]
     pub fn protocol_call_with<X: Protocol<SocketPeer>>(
         &mut self,
@@ -87,7 +91,8 @@ impl Endpoint {
         Some(notice.map(|it| X::answer(&it).expect("it has ended this call").1))
     }
 
-    /// Shared with the stress test; not part of the public API.
+    /// Like `take_answer`, but returns the whole notice that ended the call. Shared with the stress
+    /// test; not part of the public API.
     #[doc(hidden)]
     pub fn take_answer_notice<X: Protocol<SocketPeer>>(
         &mut self,
@@ -177,7 +182,8 @@ impl Endpoint {
         self.services.hosting.runner(name)?.has_stored(steps)
     }
 
-    /// Shared with the tokio adapter; not part of the public API.
+    /// Whether the hosted protocols are still waiting to start. Shared with the tokio adapter; not
+    /// part of the public API.
     #[doc(hidden)]
     #[must_use]
     pub fn are_protocols_starting(&self) -> bool {

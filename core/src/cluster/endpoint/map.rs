@@ -73,7 +73,7 @@ impl Endpoint {
         self.services.map.freshness(self.lifecycle_view())
     }
 
-    /// For the stress test; not part of the public API.
+    /// The state machine of the map's protocol. For the stress test; not part of the public API.
     #[doc(hidden)]
     #[must_use]
     pub fn map_machine(&self) -> &Map<SocketPeer> {

@@ -1,4 +1,7 @@
-//! The methods of `Endpoint` for membership, the life cycle and keys.
+//! The methods of `Endpoint` for membership, joining and leaving, and encryption keys.
+//!
+//! An *overlay* is a cluster without a full member list: each node knows only a few neighbours, its
+//! *partial view*. A *confirmation* waits until members have acknowledged a message.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -23,8 +26,8 @@ use crate::protocols::key_rotation::{OperationId, Storage};
 use crate::protocols::lifecycle;
 
 impl Endpoint {
-    /// The member list, with this node and with those that have recently failed or left; see
-    /// [`Member::is_live`]. In an overlay, it is the partial view.
+    /// The member list. It includes this node, and members that have recently failed or left; see
+    /// [`Member::is_live`]. In an overlay, this returns the partial view.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         let (mut members, view) = (self.view.members(), &self.view);
@@ -48,9 +51,9 @@ impl Endpoint {
     /// - members that this node [stored](crate::cluster::EndpointBuilder::storage) before its
     ///   restart.
     ///
-    /// They count until they return or are [forgotten](Self::forget). If an [expected
-    /// size](crate::cluster::Config::expected_size) is set, confirmations use it instead of the
-    /// stored members.
+    /// An absent member counts until it returns or is [forgotten](Self::forget). If an [expected
+    /// size](crate::cluster::Config::expected_size) is set, confirmations use that size instead of
+    /// the stored members.
     #[must_use]
     pub fn absent_members(&self) -> Vec<Member> {
         self.lifecycle_view().absent(&self.view.members())
@@ -77,7 +80,8 @@ impl Endpoint {
         self.services.size.size(&self.view)
     }
 
-    /// The aggregate of the members' values. `None` until an overlay has its first estimate.
+    /// The mean, minimum and maximum of the members' configured [values](Config::value). `None`
+    /// until an overlay has its first estimate.
     #[must_use]
     pub fn aggregate(&self) -> Option<Aggregate> {
         self.services.size.aggregate(&self.view)
@@ -120,8 +124,11 @@ impl Endpoint {
         Ok(())
     }
 
-    /// Marks the failed or absent members with this name or address as having left, on all
-    /// reachable nodes, and returns them. Key rotations no longer wait for a forgotten member.
+    /// Declares that the failed or absent members with this name or address are gone for good, and
+    /// returns them.
+    ///
+    /// All reachable nodes mark these members as having left, and key rotations no longer wait for
+    /// them.
     ///
     /// A member that is already listed as having left is forgotten too, but is not returned. A
     /// forgotten member that is still running rejoins by itself.
@@ -295,7 +302,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// The range of messages that are unacknowledged, or that no other node has. If the node never
-    /// joined, the range covers all its messages. Any acknowledgements may then have come from
+    /// joined, the range covers all its messages, because any acknowledgements may have come from
     /// nodes outside its cluster.
     pub fn flushed(&self) -> Result<(), Unconfirmed> {
         self.services.broadcast.flushed(self.lifecycle_view())

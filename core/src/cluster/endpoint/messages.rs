@@ -61,9 +61,11 @@ impl Endpoint {
         services.broadcast.finish_send(cx, &payload, requirement).inspect(|_| self.on_sent())
     }
 
-    /// Whether another confirmation can begin. If too many are in progress, [`send`](Self::send) is
-    /// blocked, but [`broadcast`](Self::broadcast) still works. A message whose requirement has few
-    /// confirmations in progress may still get a reserved slot.
+    /// Whether another confirmed send can begin, whatever its requirement.
+    ///
+    /// If too many confirmations are in progress, [`send`](Self::send) is blocked, but
+    /// [`broadcast`](Self::broadcast) still works. Even then, `send` may accept a message if few of
+    /// those confirmations have the same requirement, because some capacity is held in reserve.
     #[must_use]
     pub fn has_confirmation_slot(&self) -> bool {
         self.lifecycle_view().is_leaving() || self.services.broadcast.has_slot(&self.view, None)
@@ -80,7 +82,7 @@ impl Endpoint {
     /// Reports that the application has processed these messages of `sender`, for senders that
     /// [require it](crate::cluster::Requirement::processed).
     ///
-    /// Acknowledge the messages of a sender in their order. One that is skipped counts as never
+    /// Acknowledge each sender's messages in order. A message that is skipped counts as never
     /// processed.
     pub fn acknowledge(
         &mut self,
@@ -186,7 +188,8 @@ impl Endpoint {
         self.services.topics.unaware_of(self.lifecycle_view(), id)
     }
 
-    /// A subscription whose queue was empty, and no longer is.
+    /// Returns a subscription that has become readable: its queue was empty, and now has something
+    /// to read.
     pub fn poll_readable(&mut self) -> Option<SubscriptionId> {
         let (services, cx) = &mut self.parts();
         services.topics.poll_readable(cx)
@@ -215,25 +218,27 @@ impl Endpoint {
         services.topics.report_progress(cx, id);
     }
 
-    /// Sets whether the reader of a subscription is reachable. An unattended subscription still
-    /// queues messages, but has no part in confirming them. For the agent.
+    /// Sets whether a reader is connected to a subscription. Without a reader, the subscription
+    /// still queues messages, but does not count when they are confirmed. Used by the `rumormill`
+    /// agent.
     #[doc(hidden)]
     pub fn set_subscription_attended(&mut self, id: SubscriptionId, is_attended: bool) {
         let (services, cx) = &mut self.parts();
         services.topics.set_attended(cx, id, is_attended);
     }
 
-    /// Whether a subscription makes its publishers wait. That begins at 1 MiB of unread messages.
-    /// It ends when half of that is left, or when nothing was read for the stall timeout.
-    /// Both sizes grow by the [lag allowance](crate::cluster::Config::lag_allowance) if another
-    /// subscription of this node keeps up.
+    /// Whether a subscription is so far behind that its publishers have to wait.
+    ///
+    /// The wait begins at 1 MiB of unread messages. It ends when half of that is left, or when
+    /// nothing was read for the stall timeout. If another subscription of this node keeps up, both
+    /// thresholds grow by the [lag allowance](crate::cluster::Config::lag_allowance).
     #[must_use]
     pub fn is_behind(&self, id: SubscriptionId) -> bool {
         self.services.topics.machine().is_congested(id)
     }
 
-    /// Sends a message to the members that subscribe to a [topic](crate::subject), and returns their
-    /// number. Without any, the message is dropped.
+    /// Sends a message to the members that subscribe to a [topic](crate::subject), and returns
+    /// their number. If there are no subscribers, the message is dropped.
     ///
     /// Messages for the same members are batched, so publish all available messages before you
     /// transmit. Batches for many subscribers are [paced](crate::cluster::Config::pacing_interval).

@@ -41,8 +41,10 @@ impl Endpoint {
         self.services.placements.status(&self.view)
     }
 
-    /// Why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell: it knows no
-    /// participant, or something keeps its own shards from starting, such as `min_members`.
+    /// Explains why calls fail with [`NoHolder`](CallError::NoHolder), if this node can tell.
+    ///
+    /// Either the node knows no participant of the placement, or something such as `min_members`
+    /// keeps its own shards from starting.
     #[must_use]
     pub fn placement_problem(&self, name: &str) -> Option<Problem> {
         self.services.placements.problem(&self.view, name)
@@ -65,10 +67,12 @@ impl Endpoint {
         Ok(())
     }
 
-    /// Changes the weight of this node in a placement that it serves. With 0 it [drains](Self::drained).
+    /// Changes this node's weight in a placement that it serves. The node's share of the shards is
+    /// proportional to its weight. With weight 0, it gives all its shards away; see
+    /// [`drained`](Self::drained).
     ///
     /// # Errors
-    /// If it does not serve the placement, or is leaving.
+    /// If the node does not serve the placement, or is leaving.
     pub fn set_shard_weight(
         &mut self,
         now: Duration,
@@ -133,14 +137,15 @@ impl Endpoint {
         self.services.placements.calling.finished.pop_front()
     }
 
-    /// Ends a call to a shard that has no result yet. It may still run.
+    /// Stops waiting for the result of a call to a shard. The call may still run.
     pub fn abandon_shard_call(&mut self, now: Duration, id: CallId) {
         let (services, cx) = &mut self.at(now);
         services.placements.calling.abandon(cx, &mut services.queries, id);
         self.continue_placements();
     }
 
-    /// Grows whenever a table may have changed. Shared with the tokio adapter; not part of the public API.
+    /// A counter that grows whenever the owners in any placement may have changed. Shared with the
+    /// tokio adapter; not part of the public API.
     #[doc(hidden)]
     #[must_use]
     pub fn placement_revision(&self) -> u64 {
@@ -162,8 +167,10 @@ impl Endpoint {
     }
 
     /// Announces this node's placement tags. Shards move only between members whose member lists
-    /// agree, so the tags must spread quickly. The profile is set twice on purpose: the repetition
-    /// makes the membership protocol send it at once, instead of waiting for gossip.
+    /// agree, so the tags must spread quickly.
+    ///
+    /// The profile (the node's name and tags) is set twice on purpose. The repetition makes the
+    /// membership protocol send the profile at once, instead of waiting for gossip.
     fn announce_placements(&mut self) {
         let config = self.services.placements.with_tags(&self.view.config);
         let profile = config.announced_profile().expect("the tags have space");

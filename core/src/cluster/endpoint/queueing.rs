@@ -1,7 +1,8 @@
 //! Lets callers wait for capacity. Shared with the tokio adapter; not part of the public API.
 //!
-//! A submitted query or call waits in the node's fair queue, where [`Endpoint::query`] and
-//! [`Endpoint::call`] would refuse it.
+//! [`Endpoint::query`] and [`Endpoint::call`] fail if the node has no capacity. The functions here
+//! queue the query or call instead, and return a *ticket*. When [`poll_dequeued`] yields that
+//! ticket, the caller passes it to [`redeem`] to learn whether the query was sent.
 
 use core::time::Duration;
 
@@ -13,7 +14,8 @@ pub use crate::cluster::queries::waiting::Submitted;
 use crate::cluster::queries::{Ask, CallError, Callee, QueryId};
 use crate::cluster::{Recipients, Requirement, ServiceError};
 
-/// Sends or queues a query. The caller must [`redeem`] a ticket, at the latest after the timeout.
+/// Sends or queues a query. If the query is queued, the caller must [`redeem`] its ticket, at the
+/// latest after the timeout.
 pub fn submit_query(
     node: &mut Endpoint,
     now: Duration,
@@ -27,7 +29,8 @@ pub fn submit_query(
     services.queries.submit(cx, ask)
 }
 
-/// Sends or queues a call. The caller must [`redeem`] a ticket, at the latest after the timeout.
+/// Sends or queues a call. If the call is queued, the caller must [`redeem`] its ticket, at the
+/// latest after the timeout.
 pub fn submit_call(
     node: &mut Endpoint,
     now: Duration,
@@ -53,7 +56,9 @@ pub fn redeem(node: &mut Endpoint, ticket: Ticket) -> Option<QueryId> {
     node.services.queries.redeem(ticket)
 }
 
-/// As [`Endpoint::has_confirmation_slot`], but also counts the reserve that this requirement may use.
+/// Whether a confirmed send with this requirement can begin. Unlike
+/// [`Endpoint::has_confirmation_slot`], this includes the capacity that is reserved for
+/// requirements with few confirmations in progress.
 pub fn has_confirmation_slot(node: &Endpoint, requirement: &Requirement) -> bool {
     node.lifecycle_view().is_leaving()
         || node.services.broadcast.has_slot(&node.view, Some(requirement))

@@ -61,7 +61,8 @@ impl EventSink {
         self.push(Event::Warning(warning));
     }
 
-    /// Emits a warning, unless there was a recent one with this key, or too many others.
+    /// Emits a warning, subject to the rate limit. The warning is dropped if its key was used
+    /// within `WARNING_INTERVAL`, or if there were too many warnings in that time.
     pub(crate) fn warn_about(&mut self, now: Duration, key: WarningKey, warning: Warning) {
         self.warned.retain(|(at, _)| now < *at + WARNING_INTERVAL);
         let is_new_kind = self.warned.iter().all(|(_, it)| discriminant(it) != discriminant(&key));

@@ -17,9 +17,9 @@ use crate::protocols::lifecycle::{Absentee, Listed, Origin, Request};
 use crate::protocols::membership::{Profile, Record, State};
 use crate::{Epoch, Peer, SocketPeer};
 
-/// One minute in milliseconds, the step by which `successor` raises an epoch. The seconds and
-/// milliseconds of a raised epoch thus still come from the clock. This gives two starts from the
-/// same stored state different epochs.
+/// One minute in milliseconds. `successor` raises an epoch by whole minutes, so that the seconds
+/// and milliseconds still come from the clock. Two starts from the same stored state thus get
+/// different epochs.
 const MINUTE: u64 = 60_000;
 
 /// The members that a node remembers across a restart.
@@ -69,7 +69,8 @@ impl LifecycleView<'_> {
         self.absentees(members).iter().map(describe).collect()
     }
 
-    /// The unlisted members that have not left, and so count for a confirmation.
+    /// The unlisted members that have not left. A message that needs confirmation by all members
+    /// waits for them too.
     pub(crate) fn absent(self, members: &[Member]) -> Vec<Member> {
         self.absentees(members).iter().filter(|it| !it.has_left()).map(describe).collect()
     }
@@ -84,8 +85,9 @@ impl LifecycleView<'_> {
         holders
     }
 
-    /// The members to store for the next start, the most promising seeds first. Leaves out members
-    /// that were replaced or forgotten.
+    /// The members to store for the next start, which uses them as seeds. The members most likely
+    /// to answer come first. Members that were replaced or forgotten (declared gone for good) are
+    /// left out.
     pub(crate) fn members_to_remember(self) -> StoredMembers {
         let (mut members, me) = (self.view.members(), self.view.id());
         let absentees = self.absentees(&members);
@@ -108,9 +110,11 @@ impl LifecycleView<'_> {
         StoredMembers { others: members.iter().map(stored).collect(), unlisted, own }
     }
 
-    /// Checks whether the incoming `record` would take over the address of another named member. If
-    /// so, returns that member as an absentee. `None` otherwise, and also if both have the same
-    /// name, which is an ordinary restart.
+    /// Returns the named member whose address the incoming `record` would take over, as an
+    /// absentee.
+    ///
+    /// Returns `None` if there is no such member. Also returns `None` if the record has that
+    /// member's name, which is an ordinary restart.
     pub(super) fn overwritten_by(
         self,
         record: &Record<SocketPeer>,

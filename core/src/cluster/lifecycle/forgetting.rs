@@ -28,7 +28,8 @@ pub enum ForgetError {
     /// The node is a client, runs in an overlay, or has left.
     #[error("the node keeps no member list; do this on a member of the cluster")]
     NoList,
-    /// The failed members may be running, as the larger side of a partition.
+    /// The node may be on the smaller side of a partition, so the members that it lists as failed
+    /// may still be running.
     #[error("{0}, so the others may only be cut off; if they are gone for good, force it")]
     Uncertain(Uncertainty),
     /// Most members have stopped answering, and not all of them count as failed yet.

@@ -44,7 +44,7 @@ pub enum Stale {
     MapOutdated,
 }
 
-/// The early signs of an outage, and the time of the latest one.
+/// Tracks the early signs of a network outage, and when the latest outage took place.
 #[derive(Default)]
 pub(crate) struct Outage {
     /// Whether a probe has failed while no member replied to anything. The next reply clears this.
@@ -149,9 +149,9 @@ impl LifecycleView<'_> {
     fn is_majority_of_the_rest(self, members: &[Member], live: usize, expected: usize) -> bool {
         let count = |state| members.iter().filter(|it| it.state == state).count();
         let missing = count(MemberState::Failed) + self.absent(members).len();
-        // The records of members that have left expire, so their count may be too low. A lone node
-        // that was fresh earlier does not need that count. It has passed the readiness check, so
-        // the others have left rather than failed.
+        // The records of members that have left expire, so their count may be too low. The last
+        // remaining node does not need that count, provided that its view was once fresh. The
+        // caller has checked that the node is ready, so the other members have left and not failed.
         let is_last = live == 1 && self.connectivity.outage.was_fresh;
         live > missing && (is_last || 2 * live + count(MemberState::Left) > expected)
     }

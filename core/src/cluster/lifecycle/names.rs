@@ -37,7 +37,8 @@ impl LifecycleView<'_> {
         members.iter().filter(move |it| !is_replaced(it))
     }
 
-    /// Whether one of these members may yet turn out to be the predecessor of another.
+    /// Whether two of these members share a name, and the node is still probing the older process
+    /// to learn whether it runs.
     pub(crate) fn is_ambiguous(self, members: &[Member]) -> bool {
         let is_asked =
             |id| self.machine.namesakes.attempts(&id) < Namesakes::<SocketPeer>::ATTEMPTS;

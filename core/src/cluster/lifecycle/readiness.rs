@@ -1,4 +1,5 @@
-//! Whether a node reaches its cluster, and why not.
+//! Decides whether a node is *ready*, meaning that it has joined its cluster and still reaches it.
+//! If the node is not ready, [`NotReady`] gives the reason.
 
 use alloc::collections::BTreeMap;
 use core::net::{IpAddr, SocketAddr};
@@ -34,7 +35,8 @@ const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReady {
-    /// No seed has answered yet; or in an overlay, all neighbours have left.
+    /// No seed has answered yet. In an overlay (a cluster without a full member list), this can
+    /// also mean that all neighbours have left.
     #[error("no seed answers; check that one runs with the same label, key and transport")]
     Joining,
     /// The seeds that answer have not joined a cluster themselves.
@@ -58,7 +60,8 @@ pub enum NotReady {
     /// No member has replied for 16 probe intervals.
     #[error("no reply arrives from the other members; check the key, firewalls and routes")]
     Silence,
-    /// The others cannot list this node, since they do not reach it at its advertised address.
+    /// The other members cannot add this node to their lists, since they do not reach it at its
+    /// advertised address.
     #[error("other nodes see this one at another address; check the address that it advertises")]
     Unlisted,
     /// The host no longer has this address of the node.
@@ -135,7 +138,8 @@ impl Connectivity {
             view.now - self.heard >= view.config.probe_interval() * UNANSWERED_INTERVALS;
     }
 
-    /// A peer sees this node at `source`, and has not reached it at its advertised address.
+    /// Notes a peer's report that it cannot reach this node's advertised address. `source` is the
+    /// address from which that peer receives this node's datagrams.
     pub(crate) fn on_unreachable(
         &mut self,
         now: Duration,
@@ -216,7 +220,8 @@ impl LifecycleView<'_> {
         }
     }
 
-    /// The mismatch for [`NotReady::Mismatch`].
+    /// Returns [`NotReady::Mismatch`] if incompatible settings of the seeds keep this node from
+    /// joining.
     fn rejection(self) -> Option<NotReady> {
         let (seeds, mismatches) = (&self.machine.seeds, &self.connectivity.mismatches);
         let mut known = mismatches.iter().filter(|(seed, _)| seeds.contains(seed));

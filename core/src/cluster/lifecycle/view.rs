@@ -18,7 +18,8 @@ pub(crate) struct LifecycleView<'a> {
 
 pub(crate) struct Counts {
     live: u32,
-    /// The live members, plus the failed members that were not replaced.
+    /// The number of live and failed members. A failed member does not count once a newer process
+    /// with its name has replaced it.
     pub(crate) known: u32,
     /// The size that the cluster should have. Unless it is configured, it is `known` plus the
     /// *absent* members, which the node remembers although they are not on the member list.
@@ -84,9 +85,11 @@ impl LifecycleView<'_> {
         self.uncertainty(true, &view.members())
     }
 
-    /// Whether the node is tracking nothing besides the member list: no join, no unlisted or
-    /// forgotten member, and no check of a duplicate name. The [members to
-    /// remember](Self::members_to_remember) then change only if the list changes.
+    /// Whether the [members to remember](Self::members_to_remember) can change only when the member
+    /// list changes.
+    ///
+    /// This holds if the node has joined, tracks no unlisted or forgotten member, and is not
+    /// checking a duplicate name.
     pub(crate) fn is_settled(self) -> bool {
         let Self { view, machine, .. } = self;
         machine.joining.is_done()

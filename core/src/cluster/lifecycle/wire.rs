@@ -2,6 +2,9 @@
 //! the wire format. Most are encoded as membership or confirmation messages, so that earlier
 //! releases understand them.
 //!
+//! A *record* is one member's entry in the member list. A node copies another node's list in
+//! datagram-sized *pages*.
+//!
 //! | message or request | encoded as |
 //! |---|---|
 //! | `Announce` | a ping with the number 65535 that carries the sender's member record |
@@ -32,7 +35,7 @@ type ListMessage = membership::Message<SocketPeer>;
 /// Encodes a message as a frame. `None` for `Flushed`, which the confirmation layer sends.
 pub(super) fn write(lifecycle: LifecycleView<'_>, message: Message<SocketPeer>) -> Option<Frame> {
     let view = lifecycle.view;
-    // A client has no record.
+    // Attach this node's own member record. A client is not a member, and so attaches none.
     let introduce =
         |kind| Frame::Machine(list_message(kind, Vec::from_iter(own_record(view, true))));
     Some(match message {

@@ -57,7 +57,8 @@ pub(crate) struct Broadcast {
     /// identifies the message's confirmation.
     next: u64,
     confirming: Tracker,
-    /// The reply of [`reach`] to the message that is being sent.
+    /// Whether [`reach`] has accepted the message that is being sent. Kept here between
+    /// `begin_send` and `finish_send`.
     reply: Option<Result<Progress<SocketPeer>, SendError>>,
     /// The second instance of `reach`, which confirms processing. `host` runs it.
     processing: Node<SocketPeer, Prover<SocketPeer>>,
@@ -66,7 +67,8 @@ pub(crate) struct Broadcast {
     /// members.
     next_relay: Duration,
     duplicates: Duplicates,
-    /// Whether a rejected segment has been reported. The warning is emitted only once.
+    /// Whether the node has warned that it rejects broadcast data. The warning is emitted only
+    /// once.
     has_rejected: bool,
     /// Whether a send has found the buffer full since `bottlenecks` was last sampled.
     was_blocked: bool,
@@ -166,7 +168,8 @@ impl Broadcast {
         Ok(progress)
     }
 
-    /// Whether a further confirmation can begin: with this requirement, or with any if it is `None`.
+    /// Whether another confirmation with this requirement can begin. With `None`, checks that a
+    /// confirmation can begin whatever its requirement.
     pub(crate) fn has_slot(&self, view: &NodeView, requirement: Option<&Requirement>) -> bool {
         let is_free = match requirement {
             Some(requirement) => self.confirming.has_slot(view, requirement),
@@ -239,7 +242,8 @@ impl Broadcast {
                     cx.events.push(Event::Missed { from, first, last, lagged: false });
                 }
             }
-            // A client rejects all messages by design.
+            // A client only sends. It rejects all incoming broadcasts by design, so it does not
+            // warn.
             TurnedAway(origin) if !cx.view.config.client => {
                 cx.metrics.rejected_segments += 1;
                 if !mem::replace(&mut self.has_rejected, true) {
@@ -304,7 +308,8 @@ impl Broadcast {
         if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
     }
 
-    /// Whether a message is for the application: neither a duplicate nor skipped history.
+    /// Whether to deliver a message to the application. Duplicates are dropped. With
+    /// `skip_history`, so are messages from before this node joined.
     fn accept(&mut self, cx: &mut Cx<'_>, id: Id<SocketPeer>, payload: &[u8]) -> bool {
         if self.duplicates.admit(id.origin, id.sequence, id.sequence).is_none() {
             return false;
@@ -436,7 +441,8 @@ impl Service for Broadcast {
         if self.confirming.count_departures(cx.now) {
             self.end_missed(cx);
         }
-        // This needs no deadline: the gossip timer wakes the node often enough.
+        // `deadline` need not include `next_relay`, because the gossip timer wakes the node often
+        // enough.
         if self.next_relay <= cx.now {
             self.next_relay = cx.now + cx.view.config.gossip_interval * 3 / 4;
             self.relay_requests(cx);

@@ -58,17 +58,20 @@ pub enum ServiceError {
         "the node has just started alone, and members of an earlier run may still find it; wait, or set an expected size of 1"
     )]
     JustStarted,
-    /// The members do not answer a node that is [not on their lists](crate::cluster::NotReady::Unlisted).
+    /// This node is [not on the other members' lists](crate::cluster::NotReady::Unlisted), so they
+    /// would not answer it.
     #[error(
         "the other members do not reach this node at its advertised address, so nothing was sent; check that address"
     )]
     Unlisted,
-    /// A publication was required to be [processed](crate::cluster::Requirement::processed).
+    /// The requirement asks subscribers to confirm that they have
+    /// [processed](crate::cluster::Requirement::processed) a publication. Topics do not support
+    /// that.
     #[error(
         "a subscriber confirms that it has a message, not that it has processed it; use a query"
     )]
     Processed,
-    /// A node of an overlay has no member list.
+    /// The node runs in an [overlay](crate::cluster::Config::overlay), and so has no member list.
     #[error("topics, queries and statistics need the member list, which an overlay does not have")]
     Overlay,
     /// A client is on no member list, so the members would not answer it.
@@ -131,7 +134,8 @@ pub(super) fn check_listed(lifecycle: LifecycleView<'_>) -> Result<(), ServiceEr
 
 /// Whether the node can expect answers from its members.
 pub(super) fn check_askable(lifecycle: LifecycleView<'_>) -> Result<(), ServiceError> {
-    // A leaving node serves its shards until they have moved, and their handlers may make calls.
+    // A leaving node normally sends no queries. However, it keeps serving its shards until they
+    // have moved to other members, and the shards' handlers may need to make calls.
     if !(lifecycle.view.runs_shards && lifecycle.machine.leaving.is_flushing()) {
         check_usable(lifecycle)?;
     }

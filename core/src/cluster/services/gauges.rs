@@ -171,7 +171,8 @@ impl GaugesService {
         }
     }
 
-    /// Passes a request to the protocol. Returns its reply, which is the first notice.
+    /// Passes a request to the gauges protocol. Returns the first notice (output for the local
+    /// node) that follows, which is the protocol's reply.
     fn request(
         &mut self,
         cx: &mut Cx<'_>,

@@ -255,8 +255,8 @@ impl Hosting {
         }
     }
 
-    /// Applies the negotiation's changes to each protocol's neighbours, and runs the steps that are
-    /// due.
+    /// Updates each protocol's neighbours from the members' announcements of what they host. Then
+    /// runs the steps that are due.
     fn advance(&mut self, cx: &mut Cx<'_>) {
         while let Some(id) = self.negotiation.host.poll_notice() {
             for runner in &mut self.runners {
@@ -323,7 +323,7 @@ impl Service for Hosting {
     }
 }
 
-/// Whether a member may be sent the frames of hosting.
+/// Whether a member is live, and is not known to run a release without hosted protocols.
 fn is_reachable(view: &NodeView, id: SocketPeer) -> bool {
     view.is_live(id) && !view.lacks(id, Capability::Hosting)
 }

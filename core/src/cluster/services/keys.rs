@@ -50,7 +50,8 @@ pub struct RotateOptions {
     /// Whether to leave out all members that have failed or left. By default the rotation waits for
     /// them, since they may be restarting.
     pub without_failed: bool,
-    /// No further step begins after this time, so zero means a single step. Default: 30 s.
+    /// The time limit of the rotation. No new step begins after it has passed. The first step runs
+    /// even with a limit of zero. Default: 30 s.
     pub timeout: Duration,
 }
 
@@ -147,9 +148,9 @@ impl KeyJobs {
         Ok(id)
     }
 
-    /// Takes the members that had left and were excluded from a completed rotation. They lack the
-    /// new key and cannot rejoin, so the caller forgets them. Failed members are not included,
-    /// since they may still be running.
+    /// Takes the departed members that a completed rotation has excluded. They lack the new key and
+    /// cannot rejoin, so the caller removes them for good. Failed members are not included, since
+    /// they may still be running.
     pub(crate) fn take_locked_out(&mut self) -> Vec<Member> {
         mem::take(&mut self.locked_out)
     }
@@ -303,7 +304,8 @@ impl KeyJobs {
         Ok((absent, members))
     }
 
-    /// The members that may have a key, if the node can start another operation with them.
+    /// The members that may have a cluster key. Fails if the node cannot start another operation
+    /// now.
     fn key_holders(&self, cx: &Cx<'_>) -> Result<Vec<Member>, RotationError> {
         if cx.lifecycle.is_leaving() {
             Err(RotationError::Stopped)

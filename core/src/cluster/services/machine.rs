@@ -1,4 +1,6 @@
 //! Runs the protocol of a built-in service, with the node's members as its neighbours.
+//!
+//! A *step* handles one event, and a *notice* is an output of the protocol for its service.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

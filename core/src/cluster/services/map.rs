@@ -487,8 +487,9 @@ impl Service for MapService {
             self.watches.on_change(key, !is_live, is_live);
             has_hidden |= !is_live;
         }
-        // Watches see the hidden entries as deletes. If the real cause is that this node is cut
-        // off, they must learn that first.
+        // Watches see the hidden entries as deletes. The owner may only seem to have failed because
+        // this node is cut off. In that case, the watches must report the replica as stale before
+        // they report the deletes.
         if has_hidden && !self.watches.is_stale() {
             self.update_freshness(cx.lifecycle);
         }
@@ -517,9 +518,9 @@ impl Service for MapService {
         if self.machine().is_synchronized()
             && let Some(source) = self.catch_up.review(cx.lifecycle)
         {
-            // A replica is blank if it has never seen a write. If both replicas are blank, the peer
-            // ignores an ordinary digest, and this node would count as outdated for ever. So send a
-            // special digest that forces a reply.
+            // A replica is *blank* if it has never seen a write. If this replica and the replica of
+            // `source` are both blank, `source` ignores an ordinary digest. This node would then
+            // count as outdated for ever, so send a special digest that forces a reply.
             match self.machine().blank_digest() {
                 Some(digest) => send(cx, &[source], digest),
                 None => self.request(cx, Request::Compare(source)),
@@ -547,7 +548,8 @@ impl Service for MapService {
 
 fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
     let class = match message {
-        // A digest needs no retransmission, so it costs one datagram.
+        // A digest needs no retransmission, so send it as a plain datagram, which saves the
+        // acknowledgement.
         Message::Digest(_) if to.iter().all(|it| cx.transport.paths.is_open(*it)) => {
             return cx.send(to, Frame::Map(message));
         }

@@ -1,4 +1,4 @@
-//! Placement: which member owns a key, and state that moves with it.
+//! Placement assigns keys to members, and moves the keys' state when the assignment changes.
 //!
 //! Each key hashes to a fixed *shard*. Each shard has an *owner*, which is computed from the
 //! members that have the tag `placement.NAME=WEIGHT`; see [`Table`].
@@ -88,18 +88,19 @@ use crate::subject::Subject;
 use crate::trace::{Budget, Section};
 use crate::{CallId, SocketPeer};
 
-/// The name of the handover protocol's state machine in a trace.
+/// The name in a trace of the *handover* protocol, which moves shards between members.
 const MACHINE: &str = "handover";
 
 #[derive(Default)]
 pub(crate) struct Placements {
     directory: Directory,
-    /// Grows whenever a table may have changed.
+    /// A counter that grows whenever the owners in any placement may have changed.
     pub(crate) revision: u64,
     has_joined: bool,
     servers: BTreeMap<String, Server>,
     pub(crate) calling: Calling,
-    /// The jobs that the application has not polled.
+    /// The jobs that the application has not polled. A *job* asks the application to act on a
+    /// shard, for example to start it or to handle a call.
     pub(crate) jobs: VecDeque<Job>,
     /// The placement and the shard of each job that is not finished.
     unfinished: BTreeMap<JobId, (Subject, Shard)>,
@@ -249,7 +250,8 @@ impl Placements {
             _ if self.is_closed => {}
             (_, Leg::To(to)) if !(cx.view.serves(from) && cx.view.is_live(to)) => {}
             (Some(server), _) => server.on_message(cx, from, envelope),
-            // A relay need not take part in the placement.
+            // The sender uses this node as a relay. Forward the message even though this node does
+            // not serve the placement.
             (None, Leg::To(to)) => serving::send(cx, &[to], name, envelope.forwarded(from)),
             (None, _) => {}
         }

@@ -135,7 +135,7 @@ impl QueriesService {
             return Ok(*id);
         }
         match addressees(lifecycle, &Recipients::live().with_member(name)).as_deref() {
-            // An empty name matches the members without one.
+            // Reject an empty name, which would match every unnamed member.
             _ if name.is_empty() => Err(CallError::Unreachable),
             Ok([member]) => Ok(*self.resolved.entry(name.clone()).or_insert(member.id())),
             Ok(_) => Err(ServiceError::AmbiguousName.into()),
@@ -159,7 +159,8 @@ impl QueriesService {
         self.deadlines.insert(id, deadline);
         if is_diverted {
             self.diverted.open.insert(id);
-            // This node may have answered itself already.
+            // If this node is itself a recipient, its reply may already be readable. Move the query
+            // to the internal (*diverted*) queue, so that the application does not see it.
             self.diverted.readable.extend(self.readable.take(&id));
         }
         Ok(id)

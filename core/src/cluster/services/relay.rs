@@ -16,8 +16,8 @@
 //!   count it as an acknowledgement from source
 //! ```
 //!
-//! A `QUERY` carries the origin of the broadcast in a field of its own, because a client behind NAT
-//! appears under a different sender address. Relays keep no state.
+//! A `QUERY` names the sender of the broadcast in a field of its own. `source` cannot serve for
+//! that, because a client behind NAT appears under a different address. Helpers keep no state.
 
 use super::broadcast::Broadcast;
 use super::map::MapService;

@@ -1,4 +1,5 @@
-//! Each service alone, on two transports.
+//! Tests each service in isolation. Two instances of the service talk over in-memory transports,
+//! without an `Endpoint`.
 
 use alloc::string::ToString;
 use alloc::vec::Vec;

@@ -40,7 +40,7 @@ impl Roster {
         self.members.values().map(Member::id)
     }
 
-    /// If `of` has failed or left: the newest live member with the same name.
+    /// The newest live member with the same name as `of`. `None` unless `of` has failed or left.
     pub(super) fn successor(&self, of: &Member) -> Option<&Member> {
         let name = Some(of.name()).filter(|name| !name.is_empty() && !of.is_live())?;
         self.members

@@ -1,4 +1,6 @@
-//! The storage of a view: an owned list of peers, or a slice of a list that many views share.
+//! Stores the peers of a *view*, a node's set of neighbours. A view either owns its list, or uses a
+//! slice of a list that many views share. Sharing saves memory in simulations where every node
+//! knows all others.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -1,4 +1,5 @@
-//! AES-256-GCM. Without the feature `encryption` no key can be created, so no encrypted session exists.
+//! Selects the implementation of AES-256-GCM with which sessions encrypt their frames. Without the
+//! feature `encryption`, the cipher cannot be constructed, so no encrypted session exists.
 
 #[cfg(not(feature = "encryption"))]
 mod absent;

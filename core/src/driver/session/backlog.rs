@@ -1,4 +1,4 @@
-//! The frames that wait for a handshake.
+//! Queues outgoing frames (encoded messages) until the handshake with their destination completes.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -29,11 +29,12 @@ pub enum Encryption {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum ForwardSecrecy {
-    /// Never. A handshake then takes one round trip instead of two.
+    /// The node never uses the key exchange. A handshake then takes one round trip instead of two.
     Off,
-    /// With each peer that offers it.
+    /// The node uses the key exchange with each peer that offers it.
     #[default]
     Prefer,
-    /// Always: other peers are refused. This needs a key, and the stage [`Encryption::Require`].
+    /// The node always uses the key exchange, and refuses peers that do not offer it. This needs a
+    /// key, and the stage [`Encryption::Require`].
     Require,
 }

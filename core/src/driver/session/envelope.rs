@@ -52,7 +52,8 @@ impl Arrival {
         Self { source: SocketPeer::contact(source), envelope: None }
     }
 
-    /// Reads the envelope, if there is one, and returns its length.
+    /// Parses the envelope at the start of a datagram. Also returns the envelope's length, which is
+    /// 0 if there is no envelope.
     pub(in crate::driver) fn read(
         source: SocketAddr,
         datagram: &[u8],

@@ -8,8 +8,9 @@
 //! - `Reject` and `Hint` refuse a `Hello`.
 //! - `Unknown` refuses a frame because the receiver has no session for it.
 //!
-//! All numbers are big-endian, and the sizes below are in bytes. Token a is the initiator's, and
-//! token b is the responder's.
+//! All numbers are big-endian, and the sizes below are in bytes. A *token* is a single-use value
+//! that a node contributes to the handshake. Token a is the initiator's, and token b is the
+//! responder's. In a Noise key exchange, token b is called the *cookie*.
 //!
 //! | kind | what follows |
 //! |---|---|

@@ -97,14 +97,16 @@ pub struct Limits {
 /// A peer that has proved its address.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Validated<K> {
-    /// The session in which frames are sent. After a handshake without a key there is none.
+    /// The session in which frames are sent. `None` after an unencrypted handshake, which only
+    /// validates the address.
     latest: Option<Box<Session<K>>>,
     /// Further sessions in which frames are accepted, the most recent first. After simultaneous
     /// handshakes, the peer may still send in one of them.
     others: Vec<Box<Session<K>>>,
     /// The session in `others` that becomes `latest` as soon as the peer uses it.
     next: Option<SessionId>,
-    /// The number in the last accepted Answer or Initiation.
+    /// The number of this node's token in the peer's last accepted Answer, or in the Noise
+    /// Initiation that replaces the Answer.
     answered: u64,
     last_used: u64,
 }
@@ -239,8 +241,8 @@ impl<C: Crypto> Handshake<C> {
             }
             Message::Hello(a, _) => (Some(self.on_hello(from, key, a)?), None),
             Message::Challenge(a, b) => {
-                // A host with several addresses may reply from another one. Only the dialled
-                // address is validated.
+                // A host with several addresses may reply from an address other than the dialled
+                // one. Only the dialled address counts as validated.
                 let dialed = self.destination_of(a)?;
                 (self.on_challenge(dialed, key, [a, b]), None)
             }
@@ -282,7 +284,8 @@ impl<C: Crypto> Handshake<C> {
     ) -> Option<Signed<C>> {
         let attempt = self.attempts.get_mut(&to)?;
         if attempt.session.is_some() {
-            // The Hello was retransmitted, or the peer's own handshake was faster.
+            // The attempt already has a session. Either this Challenge answers a retransmitted
+            // Hello, or a handshake that the peer began has finished first.
             return None;
         }
         let answer = self.crypto.sign(key, Message::Answer(a, b));
@@ -303,7 +306,8 @@ impl<C: Crypto> Handshake<C> {
         }
         let last = self.peers.get(&from).map_or(0, |peer| peer.answered);
         if number == last {
-            // The Answer was retransmitted before a frame of this node arrived.
+            // This is a duplicate, not an error: the peer retransmits its Answer until it receives
+            // a frame from this node.
             return Ok(());
         }
         if self.is_spent(from, number) {
@@ -443,8 +447,8 @@ impl<C: Crypto> Handshake<C> {
     /// next tick sends the Hellos.
     pub fn rekey(&mut self, accepted: &[KeyId]) {
         for peer in self.peers.values_mut() {
-            // If the latest handshake was in plaintext, drop all sessions: they may belong to an
-            // earlier process.
+            // If the latest handshake was in plaintext, drop all sessions with this peer. They may
+            // belong to an earlier process at its address.
             let is_encrypted = peer.latest.is_some();
             peer.retain(|session| is_encrypted && accepted.contains(&session.key));
         }
@@ -522,7 +526,8 @@ impl<K> Validated<K> {
         }
     }
 
-    /// Drops sessions. If the latest is among them, the first of the rest takes its place.
+    /// Drops the sessions that `keep` rejects. If `latest` is dropped, the first remaining session
+    /// in `others` replaces it.
     fn retain(&mut self, keep: impl Fn(&Session<K>) -> bool) {
         self.others.retain(|session| keep(session));
         if self.latest.take_if(|session| !keep(session)).is_some() && !self.others.is_empty() {

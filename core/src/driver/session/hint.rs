@@ -1,4 +1,4 @@
-//! Hints tell the initiator of a handshake why its Hello was refused.
+//! A *hint* tells the initiator of a handshake why its first message, the *Hello*, was refused.
 //!
 //! The two nodes may share no key, so a hint is not authenticated: any host that has seen the Hello
 //! can forge one. A hint therefore never aborts a handshake or closes a session. It reveals neither
@@ -27,8 +27,8 @@ pub(super) enum Hint {
     Source(SocketAddr),
 }
 
-/// Builds the hint for a refused datagram. Returns `None` unless the datagram is a Hello that
-/// announces parameters, since initiators without parameters may not understand hints.
+/// Builds the hint for a refused datagram. Only a Hello that announces its sender's settings
+/// (`Parameters`) gets a hint, since other initiators may not understand hints.
 pub(super) fn encode(refused: &[u8], error: OpenError) -> Option<HandshakeDatagram> {
     let reason = match error {
         OpenError::Encrypted => NO_KEY,

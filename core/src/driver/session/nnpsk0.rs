@@ -1,4 +1,5 @@
-//! `Noise_NNpsk0_25519_AESGCM_SHA256` with empty payloads, by the crate `snow`.
+//! The key exchange that gives sessions forward secrecy. It runs `Noise_NNpsk0_25519_AESGCM_SHA256`
+//! with empty payloads, using the crate `snow`.
 
 mod primitives;
 

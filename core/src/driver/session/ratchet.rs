@@ -8,7 +8,8 @@ use sha2::{Digest, Sha256};
 use super::secrets::Secret;
 use crate::keys::Mac;
 
-/// The state is on the heap, so that moving a node leaves no copy of it.
+/// The current state of the chain. It is on the heap, so that moving a `Ratchet` leaves no copy of
+/// the secret behind.
 pub(super) struct Ratchet(Box<Secret>);
 
 impl Ratchet {

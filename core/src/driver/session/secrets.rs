@@ -22,7 +22,8 @@ const NO_KEY: KeyId = KeyId([0; 4]);
 #[derive(Debug)]
 pub(super) struct Secrets {
     label: Label,
-    /// The accepted keys, bound to the label. The first one is active.
+    /// The accepted cluster keys, each combined with the cluster's name (`label`). The first key is
+    /// active.
     keys: Vec<(KeyId, Mac)>,
     /// The MAC key with which handshake tokens are created. Only this process knows it.
     token_key: Mac,

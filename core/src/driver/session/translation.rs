@@ -92,9 +92,11 @@ impl Translation {
         self.peers.contains_key(&peer).then_some(Envelope { sender, is_mutual: true })
     }
 
-    /// Whether the advertised address must be validated before this node sends `peer` an envelope.
-    /// An existing session does not prove that the address reaches this node: the peer may have
-    /// dialled the address of an earlier process instead.
+    /// Whether this node must test its advertised address before it sends `peer` a frame in an
+    /// envelope.
+    ///
+    /// An existing session does not prove that the advertised address reaches this node. The peer
+    /// may have dialled a different address, which it knew from an earlier process.
     pub(super) fn needs_validation(&self, peer: SocketPeer) -> bool {
         self.reachable == Reachable::Unknown
             && self.address.is_some()

@@ -1,4 +1,4 @@
-//! The congestion window, and pacing (RFC 9002, 7).
+//! Congestion control and pacing for a *path*, the reliable channel to one peer (RFC 9002, 7).
 //!
 //! A loss multiplies the window by 0.7. Without losses, the window grows by 0.53 datagrams per
 //! round trip. With these values, a flow gets the same share of a link as TCP Reno (RFC 9438, 4.3).
@@ -12,9 +12,10 @@
 //! start, and high delay halves the window. Delay that persists at a small window has another
 //! cause, such as a new route, and becomes the new baseline.
 //!
-//! Over TCP, datagrams may be so long that a single one occupies a slow link for seconds. Their
-//! length therefore starts small, and follows the window. A loss does not shorten them, since that
-//! would hide an MTU black hole from its detection.
+//! Over TCP, the datagram size limit may be so high that a single datagram occupies a slow link for
+//! seconds. Such datagrams therefore start short, and grow with the window. A loss does not shorten
+//! them. Otherwise the shorter datagrams would get through, and the sender would not detect that
+//! the link drops long ones (an MTU black hole).
 
 use core::time::Duration;
 
@@ -38,15 +39,18 @@ const DRAINED: usize = 4;
 /// several.
 const DATAGRAM: usize = 1500;
 
-/// Datagrams that fit into a jumbo frame of this many bytes are never shortened.
+/// If the configured packet size is at most this many bytes, the size of a jumbo frame, packets are
+/// never shortened.
 const JUMBO_FRAME: usize = 9216;
 
-/// Longer datagrams are shortened until the window holds this many.
+/// If the configured packet size exceeds `JUMBO_FRAME`, packets are shortened so that this many fit
+/// into the window.
 const PER_WINDOW: usize = 8;
 
 pub(super) struct Congestion {
     datagram: usize,
-    /// The largest window that a loss has reduced, since the path last showed a long delay.
+    /// The largest size that the window had just before a loss. `packet_limit` uses it, so that
+    /// losses do not shorten packets. High queueing delay or persistent congestion resets it to 0.
     window_before_loss: usize,
     /// The congestion window, in bytes.
     window: usize,
@@ -138,8 +142,8 @@ impl Congestion {
         }
     }
 
-    /// Handles a round trip of transmission `serial` that exceeded the minimum by `delay`. `next`
-    /// is the next unused serial.
+    /// Handles the round-trip sample of transmission `serial`. `delay` is the amount by which the
+    /// sample exceeded the minimum round-trip time. `next` is the next unused serial.
     pub(super) fn on_delay(&mut self, serial: u64, next: u64, delay: Duration) {
         if serial < self.recovery.max(self.draining) {
             return;

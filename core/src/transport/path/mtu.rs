@@ -1,4 +1,5 @@
-//! Decides when a path probes its MTU, and when it uses the size that [`MtuDiscovery`] has found.
+//! Decides when a *path*, the reliable channel to one peer, probes its MTU. Also decides when the
+//! path uses the larger packet size that [`MtuDiscovery`] has found.
 //!
 //! There is no timer: a probe only ever follows data, so an idle path sends none.
 
@@ -11,8 +12,8 @@ use crate::protocols::path::{LARGEST, MtuDiscovery, MtuMessage};
 /// and leave too few packets in flight to detect a loss quickly.
 const MIN_WINDOW: usize = 4 * LARGEST;
 
-/// The longest interval between probes. Each of the three candidate sizes is then tried every ten
-/// minutes (RFC 8899, 5.1.1).
+/// The longest interval between probes. Discovery cycles through three candidate sizes, so each
+/// size is then tried every ten minutes (RFC 8899, 5.1.1).
 const LONGEST_INTERVAL: Duration = Duration::from_secs(200);
 
 #[derive(Default)]
@@ -22,7 +23,8 @@ pub(crate) struct Mtu {
 }
 
 impl Mtu {
-    /// The packet size to use at this congestion window, or `None` for the base size.
+    /// The discovered packet size, if the congestion window is large enough to use it. `None` means
+    /// that the configured size applies.
     pub(super) fn size(&self, window: usize) -> Option<usize> {
         self.discovery.size().filter(|_| window >= MIN_WINDOW)
     }
@@ -32,7 +34,9 @@ impl Mtu {
         window >= MIN_WINDOW && in_flight >= LARGEST
     }
 
-    /// Takes the probe that is due, if any. `timeout` is the path's probe timeout.
+    /// Takes the MTU probe that is due, if any. `base` is the configured packet size. `timeout` is
+    /// the path's retransmission timeout (the PTO of RFC 9002); the interval between probes is a
+    /// multiple of it.
     pub(super) fn take_probe(
         &mut self,
         now: Duration,

@@ -1,6 +1,7 @@
-//! Queues broadcast messages until the congestion window allows sending them. Control messages,
-//! such as acknowledgements, are sent first. Data segments follow, in round-robin order of their
-//! origins.
+//! Queues the broadcast messages for one peer until the congestion window allows sending them.
+//!
+//! Control messages, such as acknowledgements, are sent first. Data follows, in datagram-sized
+//! *segments*. The segments of different *origins* (the nodes that broadcast them) take turns.
 
 use alloc::collections::{BTreeMap, VecDeque};
 

@@ -11,7 +11,8 @@ use crate::protocols::path::{Ack, Data, ReceiveBuffer};
 #[derive(Default)]
 pub(crate) struct Receiver {
     buffer: ReceiveBuffer,
-    /// The serial of the latest packet, and when it arrived.
+    /// The serial number of the latest packet, and when that packet arrived. The next
+    /// acknowledgement echoes this number.
     latest: (u64, Duration),
     ack_deadline: Option<Duration>,
 }

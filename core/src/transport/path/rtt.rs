@@ -13,8 +13,8 @@ pub(crate) struct Rtt {
     is_measured: bool,
 }
 
-/// The initial estimate of 100 ms is about a third of RFC 9002's, since a premature probe costs
-/// only one datagram.
+/// The initial estimate is 100 ms, about a third of the value in RFC 9002. An estimate that is too
+/// low costs only one needless retransmission.
 impl Default for Rtt {
     fn default() -> Self {
         let smoothed = Duration::from_millis(100);
@@ -29,8 +29,8 @@ impl Default for Rtt {
 }
 
 impl Rtt {
-    /// Turns this estimate into the initial guess for another path, which that path's first sample
-    /// replaces.
+    /// Turns this estimate into the initial guess for the connection to another peer. The first
+    /// sample from that peer replaces the guess.
     pub(crate) fn as_guess(self) -> Self {
         Self { is_measured: false, ..self }
     }
@@ -38,9 +38,9 @@ impl Rtt {
     /// Computes a round-trip sample by subtracting the peer's reported acknowledgement delay from
     /// `elapsed`. The subtraction never takes the sample below the minimum round-trip time.
     ///
-    /// RFC 9002 (5.3) subtracts nothing in that case, and nothing from the first sample. That would
-    /// inflate the estimate on a quiet LAN, where every acknowledgement is delayed by about a
-    /// hundred round trips.
+    /// This differs from RFC 9002 (5.3), which subtracts nothing if the result would be below the
+    /// minimum, and nothing from the first sample. The RFC's rule would inflate the estimate on a
+    /// quiet LAN, where every acknowledgement is delayed by about a hundred round trips.
     pub(super) fn adjust(&self, elapsed: Duration, delay: Duration) -> Duration {
         let adjusted = elapsed.checked_sub(delay.min(2 * ACK_DELAY)).unwrap_or(elapsed);
         if self.is_measured { adjusted.max(self.least.min(elapsed)) } else { adjusted }

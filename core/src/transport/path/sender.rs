@@ -4,6 +4,9 @@
 //! Data comes from three kinds of queue: broadcast messages, the services' *bulk* frames, and one
 //! *lane* for each hosted protocol. A chunk keeps its *number* when it is retransmitted, whereas
 //! each transmission gets a new *serial*.
+//!
+//! If acknowledgements stop, the sender asks for one with a *probe* after each *probe timeout*. On
+//! a path with a large MTU, one datagram carries a *bundle* of several chunks.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -259,8 +262,11 @@ impl Sender {
             .then(|| self.mtu.take_probe(now, limit, self.rtt.probe_timeout()))?
     }
 
-    /// Suspends bundles if an acknowledgement is overdue. Each packet restarts the probe timer, so a
-    /// steady stream would otherwise fill its whole window with bundles that the path drops.
+    /// Stops sending bundles if an acknowledgement is overdue, since the path's MTU may have
+    /// shrunk.
+    ///
+    /// The probe timer would notice that too late, because each packet restarts it. A steady stream
+    /// would first fill the whole congestion window with bundles that the path drops.
     fn suspect_mtu_if_overdue(&mut self, now: Duration) {
         if self.bundle_size().is_some()
             && self.buffer.first_sent_at().is_some_and(|at| at + self.rtt.probe_timeout() <= now)
@@ -334,7 +340,8 @@ impl Sender {
     }
 }
 
-/// Appends a message if it fits, or is the first.
+/// Appends a message to the chunk in `encoded` if it fits within `limit`, and returns whether it
+/// was appended. An empty chunk accepts a message of any length.
 fn append(message: &Message, encoded: &mut Vec<u8>, limit: usize) -> bool {
     let before = encoded.len();
     if let Message::Part { part, .. } = message

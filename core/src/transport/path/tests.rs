@@ -1,3 +1,6 @@
+//! Tests the sender and the receiver of a *path*, the reliable channel to one peer, over a
+//! simulated link that delays and drops packets. A *chunk* is the data in one packet.
+
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -24,17 +27,19 @@ fn encoded(packet: &Packet) -> Bytes {
     bytes.into()
 }
 
-/// The two ends of a path, and the packets between them by their time of arrival.
+/// A simulated link: the sender and the receiver of a path, and the packets in flight, ordered by
+/// arrival time.
 struct Link {
     now: Duration,
     sender: Sender,
     receiver: Receiver,
     scratch: Scratch,
     packets: BTreeMap<(Duration, usize), Bytes>,
-    /// The numbers of packets, and of those with a chunk.
+    /// The number of packets sent so far. `chunks` counts only the packets that carried data.
     sent: usize,
     chunks: usize,
-    /// For each packet in turn, its delay in milliseconds, or its loss. Later ones take a millisecond.
+    /// The delay of each packet in milliseconds, in sending order, or `None` if the packet is lost.
+    /// Packets beyond the end of this list take one millisecond.
     fates: Vec<Option<u64>>,
     received: Vec<Message>,
     incoming: Incoming,
@@ -123,7 +128,8 @@ proptest! {
         prop_assert!(!is_open || link.received.len() == messages.len());
     }
 
-    /// The second half is sent after the path may have been given up.
+    /// The frames are sent in two halves. The sender may give up during the first half, so the
+    /// second half also tests its recovery.
     #[test]
     fn bulk_frames_arrive_whole_or_not_at_all(
         lengths in prop::collection::vec(1..3000_usize, 2..20),
@@ -192,7 +198,8 @@ fn a_path_goes_on_after_either_end_has_forgotten_it() {
     assert_eq!(send(&mut link, 2), (true, Some(segment(1, 2, 10))));
     link.receiver = Receiver::default();
     assert_eq!(send(&mut link, 3), (true, Some(segment(1, 3, 10))));
-    // The first chunk of a sender that begins too low is lost, and tells it where to go on.
+    // A new sender starts with a chunk number that the receiver has already seen, so its first
+    // chunk is lost. The acknowledgement tells the sender at which number to continue.
     link.sender = Sender::new(0, Rtt::default(), LIMIT);
     assert_eq!(send(&mut link, 4), (true, None));
     assert_eq!(send(&mut link, 5), (true, Some(segment(1, 5, 10))));
@@ -200,7 +207,8 @@ fn a_path_goes_on_after_either_end_has_forgotten_it() {
 
 #[test]
 fn both_ends_count_what_they_drop() {
-    // The beginnings of a frame and of a message arrive, and then nothing until the sender gives up.
+    // Only the first parts of a frame and of a message arrive. All later packets are lost until the
+    // sender gives up.
     let mut link = Link::new([vec![Some(1); 2], vec![None; 30]].concat());
     let frame = |length| Bulk::of(vec![1; length].into(), Bytes::new());
     link.sender.bulk.push(frame(600));
@@ -246,7 +254,8 @@ fn reordering_causes_no_retransmission() {
     assert_eq!(link.chunks, 500);
 }
 
-/// Paced chunks are declared lost one by one, although a full queue has dropped them together.
+/// A full queue drops a burst of chunks together. Because of pacing, the sender declares them lost
+/// one by one. It must not mistake these repeated losses for an MTU black hole.
 #[test]
 fn the_loss_of_a_burst_is_no_black_hole() {
     let (mut link, step) = (Link::new(Vec::new()), Duration::from_millis(1));

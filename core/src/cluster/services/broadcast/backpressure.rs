@@ -1,5 +1,7 @@
-//! Applies backpressure to broadcast senders while this node's application is slow to read. The
-//! *backlog* is the size of the unread events, and *credit* permits a sender to send more segments.
+//! Applies backpressure to broadcast senders while this node's application is slow to read.
+//!
+//! The *backlog* is the size of the unread events. Messages travel in datagram-sized *segments*,
+//! and *credit* permits a sender to send more segments.
 //!
 //! ```text
 //! backlog ≥ limit       grant no more credit; segments in flight still arrive

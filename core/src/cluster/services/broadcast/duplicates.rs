@@ -8,8 +8,8 @@ use crate::SocketPeer;
 use crate::util::budget::{self, MemoryBudget};
 
 /// The filter always remembers this many of the most recently added origins, even if they have
-/// left, because a node that was paused may offer their messages again. The number is well above
-/// the number of origins that the broadcast protocol tracks.
+/// left. A node that was paused may still offer old messages from such an origin. The number is
+/// well above the number of origins that the broadcast protocol tracks.
 const LATEST: u64 = 12_000;
 
 #[derive(Clone, Debug, Default)]

@@ -1,4 +1,4 @@
-//! Why a message was not sent.
+//! The errors of `Endpoint::broadcast` and `Endpoint::send`.
 
 use crate::cluster::Uncertainty;
 use crate::protocols::reach::Refusal;
@@ -47,7 +47,8 @@ pub enum SendError {
     /// No member matches the recipients.
     #[error("no member matches the recipients; check the tags, or the name")]
     NoRecipients,
-    /// A node of an overlay has no member list.
+    /// The node runs in an [overlay](crate::cluster::Config::overlay), and so has no member list
+    /// from which to select the recipients.
     #[error("a node of an overlay cannot count the members; broadcast without confirmation")]
     Overlay,
     /// Invalid delivery requirement.

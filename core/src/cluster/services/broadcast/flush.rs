@@ -60,8 +60,8 @@ pub(super) fn check(lifecycle: LifecycleView<'_>, sent: u64) -> Result<(), Uncon
     })
 }
 
-/// Whether a leaving node can ask the members to acknowledge its messages. In an overlay it waits
-/// only for its children in the broadcast tree.
+/// Whether a leaving node can ask the members to acknowledge its messages. A node in an overlay has
+/// no member list, so it waits only for its children in the broadcast tree.
 pub(super) fn is_offered(view: &NodeView, sent: u64) -> bool {
     !view.is_overlay()
         && (own_stream(view).is_told(&view.config.streams()) || first_uncopied(view) < sent)

@@ -1,9 +1,9 @@
 //! Queues incoming broadcast segments, so that they do not delay probes and acknowledgements.
 //!
-//! A segment can hold hundreds of short messages, and a sender can have hundreds of segments in
-//! flight. Delivering them all at once can take longer than a probe timeout. The node therefore
-//! limits the messages that it delivers per *turn*, the time between two calls of `handle_timeout`.
-//! Further segments wait in this queue.
+//! A *segment* is a datagram-sized unit of broadcast data. It can hold hundreds of short messages,
+//! and a sender can have hundreds of segments in flight. Delivering them all at once can take
+//! longer than a probe timeout. The node therefore limits the messages that it delivers per *turn*,
+//! the time between two calls of `handle_timeout`. Further segments wait in this queue.
 
 use alloc::collections::VecDeque;
 

@@ -40,7 +40,8 @@ pub struct RecentMessage {
     /// the nodes that send their acknowledgements to this node.
     pub observable: u32,
     prefix: ArrayVec<u8, PREFIX>,
-    /// The live members at the time of the message, in order; `None` in an overlay.
+    /// The live members at the time of the message, ordered by identity. `None` in an overlay,
+    /// which has no member list.
     live: Option<Arc<[SocketPeer]>>,
     /// The members to which this node forwards the message, and whether each has it.
     children: BTreeMap<SocketPeer, bool>,
@@ -92,7 +93,7 @@ impl RecentMessage {
 }
 
 pub(crate) struct Recent {
-    /// The latest first.
+    /// The recent messages, newest first.
     latest: VecDeque<RecentMessage>,
     capacity: usize,
 }
@@ -163,7 +164,8 @@ mod tests {
         recent
     }
 
-    /// Reviews with the members 1 to `live`. Returns the reach, the observable nodes and the members.
+    /// Updates the counts as if the members 1 to `live` were live. Returns the message's `reach`,
+    /// `observable` and `members()`.
     fn review(
         recent: &mut Recent,
         live: Option<u16>,
@@ -182,7 +184,7 @@ mod tests {
         let recent = &mut sent();
         assert_eq!(review(recent, Some(1), &[], 0), (1, 1, Some(1)));
         assert_eq!(review(recent, Some(4), &[(2, false)], 1), (1, 2, Some(4)));
-        // Another one joins and gets the message. Then all others fail.
+        // Member 5 joins and gets the message. Then all members but this node fail.
         assert_eq!(review(recent, Some(5), &[(2, true), (5, true)], 2), (2, 2, Some(4)));
         assert_eq!(review(recent, Some(1), &[], 3), (2, 2, Some(4)));
         assert_eq!(recent.latest[0].grown, Duration::from_secs(2));

@@ -1,5 +1,7 @@
-//! Tracks the application's calls to one hosted protocol, from their start until their results are
-//! taken. A *call* is a request that the protocol answers with a notice.
+//! Tracks the application's calls to one of its own (*hosted*) protocols, from the start of each
+//! call until its result is taken.
+//!
+//! A *call* is a request that the protocol answers with a *notice*, an output to the application.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -9,11 +9,11 @@ use crate::protocols::negotiation::MAX_PROTOCOLS;
 use crate::subject::InvalidSubject;
 use crate::wire::Malformed;
 
-/// Why a protocol cannot be hosted, or a call about one has failed.
+/// Why a protocol cannot be hosted, or why an operation on a hosted protocol has failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProtocolError {
-    /// This name is invalid. The rules are those of a topic.
+    /// The protocol's name is invalid. It must follow the same rules as a topic name.
     #[error("a protocol cannot be called {0:?}: {1}")]
     InvalidName(String, InvalidSubject),
     /// Two protocols have this name.
@@ -41,7 +41,8 @@ pub enum ProtocolError {
     /// or it waits for its disk.
     #[error("the protocol has no capacity for the request; try again later")]
     Blocked,
-    /// This number of notices was dropped.
+    /// This number of the protocol's notices (its outputs to the application) was dropped, because
+    /// they were not read in time.
     #[error("{0} notices were dropped; read them sooner")]
     Lagged(u64),
     /// The protocol has panicked with this message, and is stopped. The tokio adapter catches such
@@ -61,10 +62,11 @@ pub enum ProtocolError {
          `Endpoint` its `protocol_storage`"
     )]
     NoStorage(String),
-    /// The stored state of the protocol of this name cannot be used. It is left as it is.
+    /// The named protocol's stored state cannot be used. The state is left unchanged on disk.
     #[error("the stored state of the protocol `{0}` {1}")]
     Recovery(String, RecoveryError),
-    /// The protocol is stopped for this reason, and its last stored state is kept.
+    /// The protocol was stopped because its state cannot be stored. The field gives the reason. The
+    /// last stored state is kept.
     #[error("the protocol is stopped, since its state cannot be stored: {0}")]
     Unstorable(String),
 }
@@ -107,13 +109,14 @@ pub enum Problem {
     /// The protocol has panicked with this message, and is stopped.
     #[error("has panicked, and stays stopped until the node restarts: {0}")]
     Panicked(String),
-    /// A step has tried to change the neighbours, or has exceeded [`MAX_REQUESTS`].
+    /// A handler has tried to change the protocol's neighbours, or has made more than
+    /// [`MAX_REQUESTS`] requests between protocol layers.
     #[error(
         "has tried to change its neighbours, which needs the low-level driver, or to pass more than \
          {MAX_REQUESTS} requests between its layers in one step"
     )]
     Refused,
-    /// A message of this length was dropped.
+    /// An outgoing message was dropped because it is too long. The field is its length in bytes.
     #[error(
         "has sent a message of {0} bytes, which was dropped; split it into parts of up to 1 MiB"
     )]
@@ -129,7 +132,7 @@ pub enum Problem {
         "is throttled to 100,000 steps a second; look for a timer without a delay, or endless messages"
     )]
     Throttled,
-    /// A message of this member was dropped.
+    /// A message from this member was dropped because it could not be decoded.
     #[error("cannot decode a message of {0}: {1}; change the version whenever the messages change")]
     Undecodable(Member, Malformed),
     /// The given member hosts a different version of the protocol. The second field is that
@@ -150,7 +153,8 @@ pub enum Problem {
     /// The disk fails with this error. The node keeps trying.
     #[error("is paused until its state can be stored: {0}")]
     StoreFailed(String),
-    /// The protocol is stopped, since its state cannot be stored for this reason, such as its size.
+    /// The protocol was stopped because its state cannot be stored. The field gives the reason, for
+    /// example that the state is too large.
     #[error("is stopped, since its state cannot be stored: {0}")]
     Unstorable(String),
     /// The stored state has reached three quarters of [its limit](crate::cluster::Config::max_protocol_state).

@@ -55,8 +55,9 @@ pub(super) trait Instance: Recordable + Any + Send + Sync {
         send: Sink<'_>,
     ) -> Result<(), Malformed>;
     fn held(&self) -> Held;
-    /// Releases the oldest `notices` held notices. Answers end their calls, and the rest are queued
-    /// for the application. Returns whether any was queued.
+    /// Releases the oldest held notices; `notices` says how many. A notice that answers a call ends
+    /// that call. Any other notice is queued for the application. Returns whether a notice was
+    /// queued.
     fn release(&mut self, notices: usize, calls: &mut Calls) -> bool;
     /// Encodes the protocol's state as a record. `None` if the state is the same as at the previous
     /// call.

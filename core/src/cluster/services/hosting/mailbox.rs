@@ -60,7 +60,8 @@ impl Mailbox {
         self.traffic.received_bytes += length as u64;
     }
 
-    /// Counts a message against the quota. `None` if it is dropped.
+    /// Charges an outgoing message to the quota, and returns it. Returns `None` if the message is
+    /// dropped, because it is too long or the quota is exhausted.
     pub(super) fn admit(
         &mut self,
         cx: &mut Cx<'_>,

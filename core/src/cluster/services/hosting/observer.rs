@@ -1,4 +1,7 @@
 //! Lets the stress test watch the steps of a hosted protocol, to print them in a counterexample.
+//!
+//! A *hosted protocol* is a protocol of the application that runs inside a node. A *step* is one
+//! run of a handler, and a *notice* is the protocol's output to the application.
 
 use alloc::sync::Arc;
 use core::panic::RefUnwindSafe;

@@ -1,4 +1,5 @@
-//! A queue that knows how much memory its items take.
+//! A FIFO queue that tracks how much memory its items take. It holds the messages and notices of
+//! hosted protocols.
 
 use alloc::collections::VecDeque;
 

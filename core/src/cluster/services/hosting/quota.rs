@@ -11,8 +11,8 @@ use bytes::Bytes;
 use super::queue::OVERHEAD;
 use crate::util::budget::{self, MemoryBudget};
 
-/// The processor time charged for each step. The core cannot measure time, so it charges a fixed
-/// amount that is several times the cost of a simple handler.
+/// The processor time charged for each *step*, one run of a handler. This crate cannot read a
+/// clock, so it charges a fixed amount that is several times the cost of a simple handler.
 pub(super) const STEP: Duration = Duration::from_micros(10);
 /// The processor time charged for each byte, in nanoseconds.
 const NANOS_PER_BYTE: u64 = 5;

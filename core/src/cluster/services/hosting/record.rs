@@ -1,4 +1,7 @@
-//! The stored form of a protocol: its [format](Durable::FORMAT) as a varint, and then its state in postcard.
+//! Encodes and decodes the *record* in which a durable protocol's state is stored.
+//!
+//! A record consists of the protocol's [format version](Durable::FORMAT) as a varint, followed by
+//! the state, encoded with postcard.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -65,7 +68,8 @@ pub(super) fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
 
 fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified) -> Update {
     let state = machine.stored();
-    // Comparing records instead of states would overlook a change of a field that serde skips.
+    // Compare the states, not their encodings. If serde skips a field, a change to that field
+    // leaves the encoding unchanged, and the check below would never report the loss.
     if verified.as_ref().and_then(|it| it.downcast_ref()) == Some(&state) {
         return Ok(None);
     }

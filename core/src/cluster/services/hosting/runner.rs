@@ -1,5 +1,8 @@
 //! Runs one hosted protocol: schedules its steps within its quota, maintains its neighbours, and
 //! ends it when the node leaves or the protocol fails.
+//!
+//! A *hosted protocol* is a protocol of the application that runs inside the node. A *step* is one
+//! run of a handler, and a *notice* is the protocol's output to the application.
 
 mod storing;
 
@@ -37,9 +40,11 @@ pub(crate) struct Runner {
     /// durable.
     barrier: Option<Barrier>,
     phase: Phase,
-    /// The processor time charged for the application's requests. Requests are admitted even under
-    /// congestion, so that the application can still tell a busy protocol to stop. Once this time
-    /// reaches `BURST`, further requests are blocked until the congestion ends, which resets it.
+    /// The processor time charged for the application's requests.
+    ///
+    /// Some requests are admitted even under congestion, so that the application can still tell a
+    /// busy protocol to stop. Once this time reaches `BURST`, further requests are blocked. The
+    /// time is reset when the congestion ends.
     requested: Duration,
     /// One probe interval after the application's latest request. A leaving node waits for the
     /// timers that are due by then, since they may still send messages for that request.

@@ -22,7 +22,8 @@ const STALL: Duration = Duration::from_secs(10);
 /// States that must reach the disk; see [`Endpoint::poll_protocol_commit`](crate::cluster::Endpoint::poll_protocol_commit).
 #[non_exhaustive]
 pub struct ProtocolCommit {
-    /// The names of protocols, each with the record that replaces its former one.
+    /// The name of each protocol to store, with its *record* (its encoded state). The record
+    /// replaces the protocol's previous record.
     pub records: Vec<(String, Vec<u8>)>,
 }
 

@@ -63,10 +63,11 @@ pub enum RotationError {
     /// The node has no key.
     #[error("the node was started without a key; restart it with one")]
     Unencrypted,
-    /// The node has a key, and is at the stage [`Allow`](crate::cluster::Encryption::Allow).
+    /// The node has a key, but its encryption setting is
+    /// [`Allow`](crate::cluster::Encryption::Allow), so it still initiates sessions in plaintext.
     #[error("the node does not encrypt yet; set `encryption` to `prefer` on all nodes first")]
     NotEncrypting,
-    /// The node runs in an overlay.
+    /// The node runs in an overlay, and so has no list of all members.
     #[error("an overlay has no member list; replace the keys on each node")]
     Overlay,
     /// The node is a client.
@@ -144,7 +145,8 @@ impl Rotation {
     }
 }
 
-/// The members whose replies satisfy the condition. The survey lists them in the same order.
+/// The members whose replies satisfy `condition`. `survey` holds the replies, in the same order as
+/// `members`.
 fn select(
     members: &[Member],
     survey: &Survey,

@@ -1,4 +1,4 @@
-//! Acknowledges the writes of other nodes.
+//! Acknowledges other nodes' writes to the replicated map, when their writers ask for confirmation.
 //!
 //! An acknowledgement is cumulative, and is computed from the set of write ids that the replica has
 //! seen. It therefore covers writes that arrived directly as well as by anti-entropy.
@@ -71,7 +71,8 @@ impl Askers {
     }
 }
 
-/// How many of a writer's writes this node has received and stored, without a gap.
+/// Counts the writes of `writer` that this node has received, and those that it has stored. Both
+/// counts run from the first write up to the first gap.
 pub(super) fn acknowledgement(
     replica: &Replica,
     storage: Option<&Storage>,

@@ -39,10 +39,12 @@ pub(super) const NO_WRITER: u128 = 0;
 /// Clock offsets up to this value are not reported. Synchronised clocks differ by far less.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
-/// A margin in microseconds. A write's timestamp must exceed that of the version that it replaces.
-/// If the old timestamp lies in the future, even a writer with a correct clock must choose a
-/// slightly later one. A timestamp within this margin of the old one is therefore no evidence of a
-/// fast clock.
+/// The margin, in microseconds, within which a future timestamp counts as inherited from the key's
+/// previous version.
+///
+/// A write's timestamp must exceed the timestamp of the version that it replaces. If the old
+/// timestamp lies in the future, even a writer with a correct clock must choose a slightly later
+/// time. Such a write is no evidence of a fast clock.
 const INHERITED: u64 = 1000;
 
 /// The length of a round, in probe intervals. Each suspect is asked for its time once per round.
@@ -50,7 +52,8 @@ const ROUND: u32 = 30;
 
 #[derive(Default)]
 pub(super) struct Clocks {
-    /// By how many milliseconds the clocks of members are ahead, if beyond the tolerance.
+    /// The clock offset of each member whose offset exceeds `TOLERANCE`, in milliseconds. It is
+    /// positive if the member's clock is ahead.
     pub(super) offsets: BTreeMap<SocketPeer, i64>,
     /// The writes of other nodes that were from the future when they arrived.
     pub(super) future_writes: u64,
@@ -116,8 +119,8 @@ impl Clocks {
         self.offsets.retain(|id, _| view.is_live(*id));
         let mut suspects = BTreeSet::from_iter(self.offsets.keys().copied());
         let future = view.system_time + TOLERANCE;
-        // Suspect the members whose start times lie in the future. An overlay skips this, since it
-        // cannot tell which peers support the map's messages.
+        // Suspect the members whose start times lie in the future. A node without a member list
+        // skips this, since it cannot tell which peers support the map's messages.
         if view.list().is_some() && view.summary.latest_start > future {
             suspects.extend(view.ids().filter(|id| Duration::from_millis(id.epoch().0) > future));
         }

@@ -59,8 +59,9 @@ impl Confirmations {
         self.tracker.deadline()
     }
 
-    /// Selects the recipients of a confirmed write. `at_least` needs no complete member list, so it
-    /// works in an overlay, too.
+    /// Selects the recipients of a confirmed write. A requirement with `at_least` needs no complete
+    /// member list. It therefore also works in an *overlay*, where a node knows only a few
+    /// neighbours.
     pub(super) fn audience(
         &self,
         lifecycle: LifecycleView<'_>,
@@ -106,9 +107,9 @@ impl Confirmations {
     /// that do not support the map are skipped. In an overlay, one neighbour is enough.
     pub(super) fn flush(&mut self, cx: &mut Cx<'_>, writes: u64) {
         let (mut members, paths) = (Vec::from_iter(cx.view.neighbors()), &cx.transport.paths);
-        // An open reliable connection shows that a member supports the map. A member may have no
-        // such connection, because it got the writes through another member. So a member also
-        // counts if it announces support for relaying.
+        // Two signs show that a member supports the map: an open reliable connection to it, or its
+        // announced support for relaying. The second sign is needed because a member that got the
+        // writes through a relay may have no connection to this node.
         let has_map = |member: &SocketPeer| paths.is_open(*member) || cx.view.relays(*member);
         if members.iter().any(has_map) {
             members.retain(has_map);

@@ -9,9 +9,10 @@
 //!
 //! The *floor* is a timestamp that every new write must exceed.
 //!
-//! The `m` record begins with the identities and names of the other members. A member that has left
-//! is stored with epoch 0. Since 0.1.3, two fields follow: the remembered members that were not on
-//! the member list, and the node's own epoch and name.
+//! The `m` record begins with the identities and names of the other members. An identity is an
+//! address and an *epoch*, the start time of the process. A member that has left is stored with
+//! epoch 0. Since 0.1.3, two fields follow: the remembered members that were not on the member
+//! list, and the node's own epoch and name.
 //!
 //! The `m` and `h` values are encoded with postcard. The checksum covers the entries, the intervals
 //! and the floor, so a store that has lost part of a commit is refused. Releases up to 0.1.2
@@ -118,7 +119,8 @@ impl Snapshot {
         !self.is_complete
     }
 
-    /// The keys and their values, in the order of their bytes. The ephemeral ones have an [owner](Item::owner).
+    /// The stored keys with their values, in byte order of the keys. Ephemeral entries have an
+    /// [owner](Item::owner).
     pub fn items(&self) -> impl Iterator<Item = Item> {
         self.replica.entries(&[]).filter(|entry| !entry.is_tombstone()).cloned().map(Item)
     }

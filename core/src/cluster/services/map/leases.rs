@@ -1,5 +1,7 @@
-//! The expiry times of this node's entries with a time to live. Only the writer tracks them; other
-//! members see ordinary ephemeral entries.
+//! Tracks when the map entries that this node wrote with a time to live expire.
+//!
+//! Only the writer knows the expiry time. Other members see an ordinary *ephemeral* entry, which is
+//! visible as long as its writer is live.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;

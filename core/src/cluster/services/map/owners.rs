@@ -1,9 +1,10 @@
-//! Tracks the owners of ephemeral entries. An entry is hidden while its owner is not live on this
-//! node's member list.
+//! Tracks the owners of the map's *ephemeral* entries. Such an entry is tied to its *owner*, the
+//! member that wrote it. The entry is hidden while the owner is not live on this node's member
+//! list.
 //!
-//! No tombstone is written for a failed owner, so its entries reappear if it recovers. After the
-//! retention time they expire, which removes those versions everywhere. If the owner is in fact
-//! still running, it writes its values again.
+//! No tombstone is written for a failed owner, so its entries reappear if it recovers. If the owner
+//! stays away for the retention time, its entries expire, and are removed from all replicas. An
+//! owner that is in fact still running then writes its values again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -21,7 +22,8 @@ use crate::protocols::map::{Entry, Replica};
 #[derive(Default)]
 pub(super) struct Owners {
     all: BTreeMap<SocketPeer, Owner>,
-    /// This node's entries that have vanished in this step, without a write that replaces them.
+    /// This node's own ephemeral entries that have just been removed, without a newer write
+    /// replacing them. The node will write them again.
     lost: BTreeMap<String, Bytes>,
     /// Lost entries that could not be restored, because the replica was full.
     postponed: BTreeMap<String, Bytes>,

@@ -1,4 +1,4 @@
-//! Reads of the local replica.
+//! Reads keys from this node's replica of the map, and defines the replica's status report.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -60,7 +60,8 @@ pub(super) fn key(entry: &Entry) -> &str {
 pub struct MapStatus {
     /// The visible keys.
     pub keys: u64,
-    /// The ephemeral entries whose owners are not live.
+    /// The number of [ephemeral](super::Write::ephemeral) entries that are hidden, because the
+    /// members that wrote them are not live.
     pub hidden: u64,
     /// The deleted keys that are still marked as such.
     pub tombstones: u64,
@@ -92,7 +93,8 @@ pub struct MapStatus {
     /// The member from which the node is pulling differences.
     #[serde(skip)]
     pub repairing_from: Option<SocketPeer>,
-    /// The time since a comparison last showed that the replica has all writes of another replica.
+    /// The time since anti-entropy last found that this replica has all the writes of a peer's
+    /// replica.
     #[serde(skip)]
     pub since_comparison: Option<Duration>,
     /// The writes of this node.

@@ -68,8 +68,8 @@ pub(super) struct Storage {
     /// Whether the members that the node stores for its next start may have changed since the
     /// latest commit began.
     has_new_members: bool,
-    /// Whether the members to store change only when the member list does, as of the last `review`.
-    /// This is false during a join, for example. They must then be recomputed at each `review`.
+    /// Whether the last `review` found that the members to store depend only on the member list. If
+    /// not, as during a join, each `review` has them recomputed.
     is_settled: bool,
     stored: State,
     /// The commit in progress: its keys, and the stored state if it succeeds.

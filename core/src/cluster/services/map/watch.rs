@@ -1,4 +1,5 @@
-//! Watches: a snapshot of a prefix, then its changes.
+//! Watches of the replicated map. A watch first yields the existing keys with a given prefix (the
+//! *snapshot*), and then each change to keys with that prefix.
 //!
 //! A watch stores no values, only the keys that have changed since they were last read. A slow
 //! reader therefore skips intermediate values. A watch tracks at most the keys that exist now, plus

@@ -1,4 +1,4 @@
-//! Puts and deletes.
+//! Writes to the replicated map: puts and deletes, their options, and their errors.
 
 use alloc::string::String;
 use core::time::Duration;
@@ -106,7 +106,7 @@ pub enum WriteError {
     /// A typed value cannot be serialised, for this reason.
     #[error("the value cannot be serialised: {0}")]
     Encode(String),
-    /// An ephemeral entry needs the member list.
+    /// The node runs in an overlay, and so lacks the member list that an ephemeral entry needs.
     #[error("a node of an overlay does not know who is live, so it has no ephemeral entries")]
     Overlay,
     /// A client has no replica.

@@ -11,8 +11,9 @@
 //!     otherwise pause, and start again from the first line
 //! ```
 //!
-//! A call first waits for its shard's [window](super::windows). Each attempt may then wait in the
-//! fair queue that all queries of this node share.
+//! A call can wait in two places. First it waits for space in its shard's [window](super::windows),
+//! which limits the calls in progress to that shard. Each attempt may then wait in the *fair
+//! queue*, which holds all of this node's queries that cannot be sent yet.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::mem;
@@ -54,7 +55,8 @@ pub(crate) struct Calling {
     waiting: BTreeMap<Ticket, CallId>,
     windows: Windows,
     pub(crate) finished: VecDeque<(CallId, Result<Bytes, CallError>)>,
-    /// The handlers of the placements in which a call has just found no holder.
+    /// The placements in which a call has just found no holder. Each is identified by the name of
+    /// its query handler.
     pub(super) unserved: BTreeSet<Subject>,
     last_id: u64,
 }
@@ -243,7 +245,8 @@ impl Calling {
         query
     }
 
-    /// Lets the shard's next call follow a call that has made an attempt.
+    /// Records that call `id` has made an attempt. The next call to the same shard was waiting for
+    /// that, and is admitted if the window allows it.
     fn admit_after(&mut self, id: CallId) {
         let target = self.open[&id].target();
         self.windows.on_attempt(&target, id);

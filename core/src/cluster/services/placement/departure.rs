@@ -1,5 +1,7 @@
-//! Decides how long a leaving node waits for its shards. The wait goes on past the timeout of the
-//! departure as long as states move or shards stop.
+//! Decides how long a leaving node waits for its shards to move to other members (the *handover*).
+//!
+//! The node keeps waiting past its timeout for leaving as long as there is progress. Progress means
+//! that a shard's state is being transferred, or that the application has stopped a shard.
 
 use core::time::Duration;
 
@@ -9,12 +11,13 @@ use crate::cluster::view::NodeView;
 /// A leaving node gives up after this long without progress.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The minimum of that timeout, in probe intervals. If the owner of a shard has crashed, the shard
-/// can move only once the crash has been detected.
+/// `TIMEOUT` is raised to at least this many probe intervals. If the member that should take a
+/// shard has crashed, the shard can move only once the crash has been detected.
 const DETECTION_INTERVALS: u32 = 30;
 
-/// A node without shards has nothing to lose. It gets only this many probe intervals to finish its
-/// check and to redirect calls.
+/// How many probe intervals a node without shards keeps waiting. It uses this time to check that no
+/// shard is on its way to it, and to redirect calls. The wait is short, because the node has no
+/// state to lose.
 const LINGER_INTERVALS: u32 = 5;
 
 #[derive(Default)]
@@ -29,7 +32,8 @@ impl Departure {
         (self.progress_at, self.has_stalled) = (now, false);
     }
 
-    /// Allows more time for stopping the shards that nobody takes.
+    /// Restarts the timeout, so that the application has time to stop the shards that no other
+    /// member takes.
     pub(super) fn extend(&mut self, now: Duration) {
         self.progress_at = now;
     }

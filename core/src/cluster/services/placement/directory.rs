@@ -1,4 +1,5 @@
-//! Finds the participants of each placement: the members on the member list that have its tag.
+//! Finds the participants of each placement. A *placement* assigns shards to members, and a member
+//! takes part by setting the tag `placement.NAME`.
 //!
 //! A tag gives the member's *weight*, which determines its share of the shards, and the *layout*:
 //! the number of shards and the options on which all participants must agree.

@@ -1,4 +1,8 @@
-//! What can go wrong with a placement.
+//! The errors and warnings of placements.
+//!
+//! A *placement* assigns each shard to an *owner* among its *participants*, in proportion to their
+//! *weights*. A node *holds* a shard while it has the shard's state. A shard is *missing* if its
+//! owner does not hold it.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -100,7 +104,7 @@ pub enum Obstacle {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Problem {
-    /// A member gets no shards.
+    /// A member has the placement's tag, but cannot take part, and so gets no shards.
     #[error("refuses a member: {0}")]
     Refused(Box<Refusal>),
     /// Shards that this node owns have been missing for five probe intervals, and this obstacle
@@ -116,10 +120,12 @@ pub enum Problem {
     /// The node has left the cluster without handing over this number of shards.
     #[error("has left with shards that no member has taken ({0} in all); their states may be lost")]
     Abandoned(usize),
-    /// The drain of this node has waited for this participant for five probe intervals.
+    /// This node is handing over all its shards, and the given participant has held that up for
+    /// five probe intervals by not answering.
     #[error("cannot drain, since {0} does not answer; check its links and its member list")]
     DrainBlocked(Box<Member>),
-    /// No member on this node's list takes part in the placement. These are the known placements.
+    /// No member on this node's list takes part in the placement. The field names the placements
+    /// that the node does know.
     #[error("has no known participant; start one, or check the name against these: {0:?}")]
     NoParticipant(Vec<String>),
 }

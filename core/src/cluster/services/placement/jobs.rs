@@ -27,9 +27,9 @@ pub struct Job {
     pub shard: Shard,
     /// What to do.
     pub task: Task,
-    /// Whether the task is a [`Stop`](Task::Stop) on a leaving node, and no member takes the shard.
-    /// The state is then lost unless the application stores it. Return the state all the same,
-    /// since a taker may still appear.
+    /// Whether the task is a [`Stop`](Task::Stop) on a leaving node, and no other member takes the
+    /// shard. The state is then lost unless the application stores it. Still return the state as
+    /// the job's result, since another member may yet take the shard.
     pub is_last_holder: bool,
 }
 
@@ -76,7 +76,8 @@ pub(super) struct Mailbox {
     is_started: bool,
     /// Whether the shard has to stop, because it moves or because the node leaves.
     is_released: bool,
-    /// After a failed job, only calls run until the next probe interval.
+    /// Whether a job other than a call has failed. Until that job is retried in the next probe
+    /// interval, the shard only handles calls.
     is_paused: bool,
     /// The received shard states that the application has yet to start from or merge.
     pub(super) states: VecDeque<Bytes>,
@@ -90,7 +91,7 @@ enum Running {
     Stop,
 }
 
-/// What the server has to do after a job has finished.
+/// What the placement's `Server` has to do after a job has finished.
 pub(super) enum Outcome {
     Done,
     Answer(RequestId, Result<Bytes, String>),
@@ -111,9 +112,9 @@ impl Mailbox {
 
     /// Queues a call, or returns `false` if the queue is full.
     ///
-    /// All shards share the node's capacity for calls, of which `free_calls` and `free_bytes` are
-    /// unused. This queue is full once it exceeds either number. A slow shard can thus take only
-    /// about half of the capacity.
+    /// All shards share the node's capacity for calls. `free_calls` and `free_bytes` are the unused
+    /// part of that capacity. This queue is full once it holds more than remains unused, so a slow
+    /// shard can take only about half of the capacity.
     pub(super) fn push(
         &mut self,
         now: Duration,
@@ -169,7 +170,8 @@ impl Mailbox {
         match (self.running.take().expect("it has a job"), result) {
             (Running::Call(id), result) => Outcome::Answer(id, result),
             (Running::Stop, Ok(state)) if self.states.is_empty() => Outcome::Released(state),
-            // A second holder's state has arrived meanwhile. Start again in order to merge it.
+            // While the shard was stopping, another member's state for the same shard has arrived.
+            // Restart the shard, so that the application can merge the two states.
             (Running::Stop, Ok(state)) => {
                 self.states.push_front(state);
                 self.is_started = false;

@@ -1,4 +1,8 @@
-//! How a member takes part in a placement, and the tag that says so: `placement.NAME=WEIGHT[/SHARDS[/serve][/wait]]`.
+//! The options with which a member takes part in a *placement*, an assignment of shards to members.
+//!
+//! The member announces them in the tag `placement.NAME=WEIGHT[/SHARDS[/serve][/wait]]`. `serve`
+//! means that the member runs shards with state, and `wait` stands for
+//! [`Options::wait_for_failed`].
 
 use alloc::format;
 use alloc::string::String;
@@ -22,11 +26,11 @@ pub(super) struct Tag {
     pub(super) layout: Layout,
 }
 
-/// What all participants agree on.
+/// The options that must be the same on all participants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Layout {
     pub(super) shards: u32,
-    /// Whether the participants hold shards and run the handover protocol.
+    /// Whether the participants keep state for their shards, and hand it over when a shard moves.
     pub(super) is_served: bool,
     pub(super) waits_for_failed: bool,
 }
@@ -38,14 +42,14 @@ impl Options {
         self
     }
 
-    /// The share of this node is proportional to its weight. Default: 1.
+    /// Sets this node's weight, to which its share of the shards is proportional. Default: 1.
     pub fn weight(mut self, weight: u8) -> Self {
         self.tag.weight = weight;
         self
     }
 
-    /// The minimum number of live participants, including this node, that it must see before it
-    /// starts a shard with an empty state.
+    /// Sets how many live participants this node must see, counting itself, before it starts a
+    /// shard with an empty state.
     ///
     /// The default is 2, because a restarted node without seeds is alone at first and would
     /// otherwise start every shard. With an [expected size](crate::cluster::Config::expected_size)

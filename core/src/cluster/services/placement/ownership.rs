@@ -1,4 +1,5 @@
-//! The shards that a member gains and loses from one table to the next.
+//! Compares successive tables of shard owners, so that an application learns which shards a member
+//! has gained or lost.
 
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;

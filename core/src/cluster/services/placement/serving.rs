@@ -80,7 +80,8 @@ pub(super) struct Server {
     paused: Vec<Shard>,
     /// The members that have offered shards to this node.
     holders: BTreeMap<Shard, SocketPeer>,
-    /// The counters and the obstacle.
+    /// The transfer counters and the current `Obstacle`. The `status` method computes the other
+    /// fields.
     status: ServingStatus,
 }
 
@@ -115,7 +116,9 @@ impl Server {
 
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         while let Some(timer) = self.host.pop_due(cx.now) {
-            // Restarting and stopping oversized shards would count as progress of the departure.
+            // A last holder does not retry shards whose states were too large to move. Each retry
+            // would restart and stop them. That counts as progress, so it would keep postponing the
+            // node's departure.
             if !(self.is_last_holder && matches!(timer, Event::Timer(Timer::Retry))) {
                 self.step(cx, timer);
             }
@@ -283,7 +286,9 @@ impl Server {
     fn touch(&mut self, shard: Shard) -> &mut Mailbox {
         self.touched.insert(shard);
         let mailbox = self.mailboxes.entry(shard).or_default();
-        // A stopped shard starts again if a taker appears after all, or a second state arrives.
+        // This node may have stopped the shard as its last holder. The shard then restarts from the
+        // saved state. This happens if another member can take it after all, or sends a state to
+        // merge.
         mailbox.states.extend(self.stopped.remove(&shard));
         mailbox
     }
@@ -296,7 +301,8 @@ impl Server {
     /// owner.
     pub(super) fn on_query(&mut self, cx: &mut Cx<'_>, queries: &mut QueriesService, query: Query) {
         let Query { id, from, payload, timeout, .. } = query;
-        // A survey's query has no key. Any answer tells the asker that this node serves.
+        // A query without a key is part of another node's survey. Any answer tells that node that
+        // this node serves the placement.
         let Some((key, payload)) = wire::read_call(&payload) else {
             return queries.answer(cx, id, Err(wire::not_held(None)));
         };

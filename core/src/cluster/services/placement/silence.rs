@@ -1,9 +1,14 @@
-//! Detects participants that do not answer the handover, and routes to them that have failed.
+//! Detects members that do not answer the *handover* protocol, which moves shards between the
+//! *participants* of a placement. If the route to such a participant has failed, asks for a new
+//! route.
+//!
+//! A *route* is either the direct link, or leads through a *relay*: a third member that forwards
+//! the messages. A shard's state travels in *chunks*.
 //!
 //! Silence alone does not show that a direct link has failed. The link may be slow, or the
 //! participant may ignore requests until its member list has caught up. In both cases the transport
-//! still gets acknowledgements. Behind a *relay*, a member that forwards the requests, silence is
-//! the only sign of a failure.
+//! still gets acknowledgements, so a direct link counts as failed only if these stop too. With a
+//! relay, this node sees no acknowledgements for the second hop, so it must rely on silence alone.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -15,11 +20,13 @@ use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState};
 use crate::protocols::handover::{Handover, Message, Request};
 
-/// The handover repeats an unanswered request at least twice in this time.
+/// How long to wait for a reply before it counts as overdue. The handover repeats an unanswered
+/// request at least twice in this time.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The timeout of a relay that has delivered a reply before. Each change of the route repeats the
-/// chunks in flight, so a slow route must get time for a whole chunk: 10 s at 52 kbit/s.
+/// Replaces `TIMEOUT` for a relay that has already delivered a reply. Changing the route sends the
+/// chunks in flight again, so a slow route must get enough time to carry a whole chunk. That takes
+/// 10 s at 52 kbit/s.
 const PROVEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The participants from which the handover awaits a reply.
@@ -31,7 +38,8 @@ struct Awaited {
     since: Duration,
     /// When the current route was chosen.
     routed_at: Duration,
-    /// When the participant's latest chunk arrived. Its replies queue behind its chunks.
+    /// When the participant's latest chunk arrived. A participant that is sending chunks is not
+    /// reported as silent, because its replies may be queued behind them.
     chunk_at: Duration,
 }
 

@@ -31,7 +31,8 @@ pub struct PlacementStatus {
 pub struct Share {
     /// The participant.
     pub member: Member,
-    /// The participant's weight; 0 if it is draining.
+    /// The participant's weight, to which its share is proportional. It is 0 while the participant
+    /// gives away all its shards.
     pub weight: u8,
     /// The number of shards that the participant owns.
     pub shards: u32,

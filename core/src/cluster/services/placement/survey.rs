@@ -1,4 +1,5 @@
-//! Finds participants whose tags have not arrived yet.
+//! Finds unknown participants of a *placement*, an assignment of shards to members. Participants
+//! announce themselves with a tag, but gossip may not have delivered that tag yet.
 //!
 //! Nodes that begin to serve a placement at the same time have not seen each other's tags, and
 //! would each start all shards. To prevent this, a node first queries every member without the tag

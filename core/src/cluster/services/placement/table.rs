@@ -41,7 +41,7 @@ pub struct Candidate<'a> {
 pub struct Table<M = Member> {
     members: Vec<M>,
     shards: u32,
-    /// For each shard, `width` indices of members.
+    /// The owners as indices into `members`: one row of `width` entries for each shard.
     rows: Vec<u32>,
     width: usize,
 }

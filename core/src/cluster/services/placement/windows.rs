@@ -1,8 +1,13 @@
-//! Decides how many calls of this node are in progress for each shard.
+//! Limits how many calls this node has in progress to each shard.
 //!
-//! A shard handles one call at a time, so further calls only hide the round trip. These *pipelined*
-//! calls hold slots for queries while they wait, and many slow shards could hold all the slots.
-//! Each shard's calls are therefore admitted in order, by these rules:
+//! Each call is sent as a query to a member, normally the shard's *owner*. While it is in progress,
+//! the call takes some of the node's limited query *slots*. A shard's *window* is the maximum
+//! number of calls in progress to it.
+//!
+//! A shard handles one call at a time. Sending further calls early (*pipelining*) saves only the
+//! round trip between calls. Pipelined calls hold their slots while they wait at the shard, so many
+//! slow shards could use up all slots. Each shard's calls are therefore admitted in order, by these
+//! rules:
 //!
 //! ```text
 //! admit a call if the shard has no call in progress
@@ -10,9 +15,13 @@
 //!     the shard's slots + its owner's pipelined slots + all pipelined slots < limit
 //! ```
 //!
-//! `limit` is the number of slots for one member, and the node has twice as many. Pipelined calls
-//! thus take at most half of a member's slots, and half of the node's slots. The other halves
-//! remain for the first call of each shard, and for other handlers.
+//! The sum adds the slots held by three sets of calls: the calls to this shard, the pipelined calls
+//! to its owner, and all pipelined calls. `limit` is the number of slots for queries to one member.
+//! The node has twice as many slots in total.
+//!
+//! A pipelined call to the owner counts in both of the last two terms. Pipelined calls thus take at
+//! most half of a member's slots, and half of the node's slots. The remaining slots are for the
+//! first call to each shard, and for unrelated queries.
 
 use alloc::collections::BTreeMap;
 
@@ -22,13 +31,13 @@ use crate::protocols::queries::Tally;
 use crate::subject::Subject;
 use crate::{CallId, SocketPeer};
 
-/// The slots for one member are divided by this number to give each shard's *window*: the maximum
-/// number of calls in progress.
+/// Each shard's window is `limit` divided by this number.
 const SHARD_SHARE: u64 = 32;
-/// Further calls to the shard are queued, up to this multiple of the window.
+/// Calls that do not fit into the window are queued. A shard's open calls are limited to this
+/// multiple of the window.
 const SHARD_QUEUE: u64 = 256;
 
-/// The handler of a placement, and one of its shards.
+/// Identifies a shard: the name of its placement's query handler, and the shard's number.
 pub(super) type Target = (Subject, Shard);
 
 #[derive(Default)]
@@ -45,8 +54,9 @@ pub(super) struct Windows {
 struct Window {
     /// The open calls. The oldest are in progress, and the rest are queued.
     calls: BTreeMap<CallId, Entry>,
-    /// The admitted call that has not been sent yet. The next call waits for it, so that the
-    /// shard's calls keep their order, and shards take turns in the queue for their member.
+    /// The call that was admitted but has not been sent yet. The shard's next call is admitted only
+    /// after this call is sent. This keeps the shard's calls in order, and lets the shards of one
+    /// member take turns in sending.
     unsent: Option<CallId>,
 }
 

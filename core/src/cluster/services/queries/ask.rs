@@ -1,4 +1,7 @@
 //! A query that has been validated, but not sent yet.
+//!
+//! Queries travel on *paths*, the reliable connections to each peer. A query with a long payload
+//! may have to wait for space in a path's send queue.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -15,18 +18,20 @@ use crate::protocols::queries::MAX_PAYLOAD;
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
 
-/// A payload of up to this many bytes never waits for a path. The slots allow so few queries to one
-/// member that all such payloads fit into the path's queue.
+/// A payload of up to this many bytes is *short*, and never waits for a path. The number of open
+/// queries to one member is limited, so all short payloads together fit into the path's queue.
 pub(super) const SHORT: usize = 1024;
 
 pub(crate) struct Ask {
     pub(super) name: Subject,
     pub(super) payload: Bytes,
     pub(super) members: Vec<SocketPeer>,
-    /// The recipients that count as silent without being asked.
+    /// The recipients that are not live or do not support queries. They are reported as silent
+    /// without being asked.
     pub(super) failed: Vec<SocketPeer>,
     pub(super) deadline: Duration,
-    /// Whether the query is made by placement, and not by the application.
+    /// Whether the query is an internal query of the placement service, which calls shards. The
+    /// application does not see its replies.
     pub(super) is_diverted: bool,
 }
 
@@ -59,7 +64,8 @@ impl Ask {
         Ok(Self { is_diverted: false, ..Self::diverted(cx, to, name, payload, timeout)? })
     }
 
-    /// A call that placement makes. Such a call is allowed even while the node is leaving.
+    /// Builds an internal call of the placement service. Such a call is allowed even while the node
+    /// is leaving.
     pub(crate) fn diverted(
         cx: &Cx<'_>,
         to: SocketPeer,

@@ -17,7 +17,8 @@ use crate::subject::Subject;
 pub(super) struct Diverted {
     pub(super) handlers: BTreeSet<Subject>,
     pub(super) received: VecDeque<Query>,
-    /// The calls that have left the queue of unsent queries.
+    /// The tickets of internal calls that were waiting for capacity, and have now left the queue of
+    /// unsent queries.
     pub(super) dequeued: VecDeque<Ticket>,
     pub(super) open: BTreeSet<QueryId>,
     pub(super) readable: BTreeSet<QueryId>,

@@ -1,7 +1,8 @@
 //! A round-robin queue of unsent queries.
 //!
-//! A *flow* is a FIFO queue of the queries to one handler of the same members. Long and short
-//! payloads are in separate flows, because only long payloads wait for a path.
+//! Queries with the same handler name and the same recipients form a *flow*, which is a FIFO queue.
+//! Long and short payloads are in separate flows, because only long payloads wait for space on a
+//! *path*, the reliable connection to a peer.
 //!
 //! The first flow that can send is served. A flow moves to the back once it has sent a *quantum* of
 //! bytes. A flow that cannot send keeps its position, and does not delay the flows behind it.
@@ -63,7 +64,8 @@ impl FairQueue {
         ticket
     }
 
-    /// Takes the query that has this position among the [heads](Self::heads).
+    /// Removes and returns the next query of the flow at `position`. Positions follow the order of
+    /// [`heads`](Self::heads).
     pub(super) fn pop(&mut self, position: usize) -> Option<(Ticket, Ask)> {
         let flow = self.flows.get_mut(position)?;
         let (ticket, ask) = flow.queries.pop_first()?;

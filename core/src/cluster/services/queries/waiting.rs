@@ -1,5 +1,10 @@
 //! Lets queries and calls wait until they can be sent.
 //!
+//! Each open query takes some of the node's limited *slots*. A *path* is the reliable connection to
+//! a peer. A *flow* holds the waiting queries with the same handler and recipients. A query is
+//! *obsolete* if it has timed out, if a recipient is no longer live, or if the node may no longer
+//! send queries. The caller of a waiting query holds a *ticket* for it.
+//!
 //! ```text
 //! a query can be sent if it gets slots, and, for a long payload, if its path has no backlog
 //! on submit: send the query if it can be sent and its flow is empty, and otherwise queue it
@@ -20,7 +25,7 @@ use crate::cluster::services::error::{ServiceError, check_askable};
 use crate::cluster::view::NodeView;
 use crate::transport::Transport;
 
-/// What has become of a query that may wait.
+/// The result of submitting a query: it was either sent or queued.
 #[derive(Clone, Copy, Debug)]
 pub enum Submitted {
     /// The query was sent at once.
@@ -34,7 +39,8 @@ pub(super) struct Waiting {
     queue: FairQueue,
     /// The application's queries that have left the queue, and whose callers are yet to be woken.
     dequeued: VecDeque<Ticket>,
-    /// The queries that were sent from the queue, until their tickets are redeemed.
+    /// The id of each query that was sent from the queue, kept until its caller collects it with
+    /// `redeem`.
     sent: BTreeMap<Ticket, QueryId>,
 }
 

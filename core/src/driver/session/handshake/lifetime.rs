@@ -58,7 +58,8 @@ impl<C: Crypto> Handshake<C> {
     fn add(&mut self, with: C::Peer, session: Session<C::Cipher>) -> &mut Validated<C::Cipher> {
         self.is_ageing = true;
         let peer = self.validate(with);
-        // Sessions without forward secrecy belong to an earlier process at this address.
+        // The peer now uses forward secrecy. Any session without it must belong to an earlier
+        // process at this address, so drop such sessions.
         peer.retain(Session::is_ephemeral);
         peer.others.truncate(MAX_OTHERS - 1);
         peer.others.insert(0, Box::new(session));

@@ -17,7 +17,7 @@ const CONFIDENTIALITY_LIMIT: u64 = 1 << 23;
 /// seconds for the handshake, even at the highest send rates.
 const RENEWAL: u64 = CONFIDENTIALITY_LIMIT / 2;
 
-/// An hour, in units of `AGEING`.
+/// An hour, in units of `AGEING`, the interval at which the age of each session is incremented.
 const HOUR: u8 = (3600 / AGEING.as_secs()) as u8;
 
 /// The session ages at which a renewal starts: first for the initiator, then for the responder.
@@ -92,7 +92,8 @@ impl<K> Session<K> {
         nonce
     }
 
-    /// Accepts the peer's datagram with this number once.
+    /// Decrypts the peer's datagram with this packet number. Fails if the number was accepted
+    /// before.
     pub(super) fn open<T>(
         &mut self,
         number: u64,

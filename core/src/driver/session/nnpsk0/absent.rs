@@ -1,4 +1,5 @@
-//! Without the feature `encryption` a node has no key, and so no key exchange.
+//! The stand-in for the Noise key exchange without the feature `encryption`. A node then has no
+//! key, so no key exchange can begin.
 
 use super::aead::Aead;
 use super::format::NoiseMessage;

@@ -12,8 +12,8 @@ use crate::cluster::context::Cx;
 use crate::cluster::hosting::record::check_size;
 use crate::cluster::hosting::{Problem, ProtocolError};
 
-/// An unchanged state is only compared, so the quota charges this many times less for it than for a
-/// state that is encoded and verified.
+/// The quota charge for an unchanged state is divided by this number. Such a state is only compared
+/// with the previous state, which is cheaper than encoding and verifying it.
 const COMPARISON_DISCOUNT: usize = 16;
 
 impl Runner {
@@ -66,7 +66,8 @@ impl Runner {
         })
     }
 
-    /// Refuses a record above the size limit, and warns of one that is near it.
+    /// Refuses a record above the size limit. Warns if the record has reached three quarters of the
+    /// limit.
     fn admit_record(&self, cx: &mut Cx<'_>, record: Vec<u8>) -> Result<Vec<u8>, String> {
         let bytes = record.len() as u64;
         let limit = cx.view.config.max_protocol_state;
@@ -77,8 +78,10 @@ impl Runner {
         Ok(record)
     }
 
-    /// Releases the output that the finished commit covers. This deliberately runs no waiting step:
-    /// each step needs another commit, so the caller's loop of commits might never end.
+    /// Releases the output that the finished commit covers.
+    ///
+    /// This deliberately does not run steps that are due. Each step would need another commit, so a
+    /// caller that commits until nothing is left might never finish.
     pub(crate) fn on_stored(&mut self, cx: &mut Cx<'_>) {
         let (false, Some(barrier)) = (self.has_ended(), &mut self.barrier) else { return };
         barrier.is_disk_failing = false;
