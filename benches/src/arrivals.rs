@@ -1,4 +1,5 @@
-//! Generates the input of the broadcast benchmarks.
+//! Generates the incoming messages for the broadcast microbenchmarks. A message's *origin* is the
+//! node that first broadcast it.
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
@@ -11,9 +12,11 @@ use crate::{Identity, NEIGHBORS, ORIGINS};
 
 /// Generates the broadcasts that reach a node, through a random neighbour and from a random origin.
 ///
-/// The order is random, so that the processor cannot predict the accesses to any table. A payload
-/// is a slice of its datagram, to which the receiver also holds a reference. The driver hands
-/// messages over in the same way, and reuses a buffer once no slice of it is left.
+/// The order is random, so that the processor cannot predict the accesses to any table.
+///
+/// Each payload is a slice of a datagram buffer, and this generator keeps a second reference to
+/// that buffer. That imitates the real socket driver, which keeps its buffers in order to reuse
+/// them.
 pub struct Arrivals<P> {
     random: Xoshiro256PlusPlus,
     payload: usize,
@@ -48,7 +51,7 @@ impl<P: Identity> Arrivals<P> {
         &self.neighbors
     }
 
-    /// Drops the receiver's references to the datagrams so far.
+    /// Drops the generator's own references to the datagram buffers that it has created.
     pub fn release(&mut self) {
         self.datagrams.clear();
     }

@@ -1,4 +1,7 @@
-//! Measures streams of topic messages of various shapes, in three zones with uplinks of 100 Mbit/s.
+//! A publish/subscribe benchmark that measures the traffic and the latency of a stream of messages.
+//!
+//! The stream's rate, message length and topics are parameters. The simulated cluster has three
+//! zones, and each node has an uplink of 100 Mbit/s.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,10 +13,13 @@ use crate::load::{Load, UPLINK};
 use crate::testbed::Testbed;
 use crate::workloads::LOCAL;
 
-/// The publishers' turns in each millisecond. Subscribers read once a millisecond.
+/// How many times per millisecond each publisher may publish. Subscribers read once a millisecond.
 const STEPS: u32 = 5;
 
-/// What the nodes subscribe to. Message n has the topic `orders.G.T`, where T is n modulo the topics, and G is T modulo 2.
+/// What the nodes subscribe to.
+///
+/// Message number `n` has the topic `orders.G.T`. The topic number `T` is `n % Stream::topics`. The
+/// group `G` is 0 for even topic numbers, and 1 for odd ones.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Patterns {
     /// One wildcard for all topics.
@@ -48,7 +54,7 @@ pub struct Stream {
 /// What a stream has cost.
 #[derive(Clone, Copy, Debug)]
 pub struct Figures {
-    /// The traffic, in copies of the payloads. Topic names count as overhead.
+    /// The traffic, as a multiple of the total payload size. Topic names count as overhead.
     pub load: Load,
     /// The 99th percentile of the latency, from when a message is due until it is read. At full
     /// speed, a message is due when its node accepts it.
@@ -56,7 +62,7 @@ pub struct Figures {
 }
 
 impl Stream {
-    /// 100 B in every millisecond, for two seconds.
+    /// One publisher sends a message of 100 bytes every millisecond, for two seconds.
     pub const STEADY: Self = Self {
         nodes: 60,
         publishers: 1,
@@ -153,7 +159,7 @@ impl Stream {
         accepted.sum()
     }
 
-    /// The publisher and the number of the next message.
+    /// Reads the next message of a subscription. Returns its publisher and its sequence number.
     fn read(
         &self,
         node: &mut Endpoint,

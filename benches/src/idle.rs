@@ -16,19 +16,20 @@ use crate::testbed::{Input, Testbed};
 /// The time for a node to join, and for the transport paths used in joining to become idle.
 const SETTLING: Duration = Duration::from_secs(40);
 
-/// The idle time of a [`Recording`].
+/// How long the member is idle in a [`Recording`].
 pub const IDLE: Duration = Duration::from_secs(30);
 
-/// What the applications have done before they fell silent.
+/// Which services the applications have used before the cluster became idle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Usage {
     /// The applications have used no service.
     Membership,
-    /// Each other member has put an ephemeral entry. The node stores the map, and subscribes to a topic.
+    /// Each other member has written an ephemeral entry to the replicated map. The measured node
+    /// stores the map, and subscribes to a topic.
     Services,
 }
 
-/// The input of the last node to join a cluster.
+/// The recorded datagrams and wake-ups of the measured node, which is the last to join its cluster.
 #[derive(Debug)]
 pub struct Recording {
     size: usize,
@@ -36,7 +37,7 @@ pub struct Recording {
     started: Duration,
     settling: Vec<Input>,
     idle: Vec<Input>,
-    /// The datagrams that the node has sent in all.
+    /// How many datagrams the node sent during the recording. A replay must send the same number.
     sent: u64,
 }
 
@@ -61,7 +62,7 @@ impl Recording {
         Self { size, usage, started, settling, idle, sent: node.metrics().counters.outgoing.sent }
     }
 
-    /// The node at the beginning of its idle time.
+    /// Creates a copy of the measured node, and replays its input up to the start of the idle time.
     #[must_use]
     pub fn settled(&self) -> Endpoint {
         let mut node = start(self.size, self.usage, self.started);

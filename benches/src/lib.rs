@@ -27,9 +27,10 @@ pub const NEIGHBORS: u32 = 30;
 /// The number of neighbours to which a node forwards a message.
 pub const FANOUT: usize = 5;
 
-/// The number of origins in a node's duplicate filter, which is also the filter's capacity.
+/// The number of nodes that broadcast (*origins*). A node's duplicate filter has room for exactly
+/// this many.
 pub const ORIGINS: u32 = 1000;
 
-/// The number of messages that are built in advance. Few enough that they are still in the L1 cache
-/// when they are handled, as they are in a node that has just decoded them.
+/// The number of messages that are built in advance. It is small, so that the messages are still in
+/// the L1 cache when they are handled, as on a real node that has just decoded them.
 pub const BATCH: usize = 60;

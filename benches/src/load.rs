@@ -1,4 +1,5 @@
-//! The load on each node while one of them sends to all, in three zones with uplinks of 100 Mbit/s.
+//! Measures the network traffic while one node sends messages to all others. The simulated cluster
+//! has three zones, and each node has an uplink of 100 Mbit/s.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -68,7 +69,7 @@ pub struct Transfer {
     pub testbed: Testbed,
     service: Service,
     size: usize,
-    /// For each node but the first: its subscription, and the messages that it has read.
+    /// For each node except node 0: its subscription, and how many messages it has read.
     readers: Vec<(SubscriptionId, usize)>,
     sent: usize,
 }
@@ -82,7 +83,8 @@ pub fn zoned(node: usize) -> Config {
 }
 
 impl Transfer {
-    /// A cluster in which a first message has built the trees and fetched the subscriptions.
+    /// Creates a cluster, and sends one warm-up message. That message makes the nodes build their
+    /// broadcast trees or fetch the subscriptions, so that this work is not measured later.
     ///
     /// # Panics
     /// If that message does not arrive.
@@ -119,8 +121,9 @@ impl Transfer {
         Load { repair: (self.repair_bytes() - repaired) as f64 / (count * LENGTH) as f64, ..load }
     }
 
-    /// Returns how many messages node 0 has accepted. Topic messages are published in one call, so
-    /// that they can form batches as they do in a `Cluster`.
+    /// Offers the messages with these numbers to node 0, and returns how many it has accepted.
+    /// Topic messages are published back to back, so that the node can batch them as it does in
+    /// real use.
     fn send(&mut self, numbers: Range<usize>) -> usize {
         match self.service {
             Service::Broadcast => {
@@ -139,7 +142,7 @@ impl Transfer {
         }
     }
 
-    /// How many messages a node has, unless it has stopped.
+    /// How many messages a node has received; `None` if the node has stopped.
     fn received(&mut self, node: usize) -> Option<usize> {
         self.testbed.is_running(node).then(|| match self.service {
             Service::Broadcast => self.testbed.received(node, 0).0,

@@ -12,8 +12,9 @@ use crate::{BATCH, FANOUT, Identity, NEIGHBORS, ORIGINS, Station};
 
 const MEMORY: Memory = Memory { origins: ORIGINS, forget_after: None };
 
-/// An exchange uses half of a message for payloads; this lets it carry 1 KiB, which a datagram of
-/// the default size does not.
+/// The maximum size of a protocol message, in bytes. A push-pull gossip message uses only half of
+/// its size for payloads. The default datagram size would therefore be too small for 1 KiB
+/// payloads.
 const MAX_MESSAGE: u32 = 4000;
 
 /// Rényi-Erdős broadcast alone, with messages of `payload` bytes.
@@ -54,7 +55,10 @@ pub fn roomy() -> periodic_gossip::Settings {
     periodic_gossip::Settings { hot, buffer: BATCH as u16, ..crowded() }
 }
 
-/// Broadcast to exactly [`FANOUT`] neighbours, without random rounding: `ln 31` is 220/64.
+/// Settings with which a node forwards each message to exactly [`FANOUT`] neighbours.
+///
+/// The protocol's fanout is `ln N + margin / 64`, and a fractional fanout is rounded at random.
+/// Here the cluster size `N` is 31, and `ln 31` is 220/64. Subtracting 220 makes the fanout whole.
 fn flood() -> renyi_erdos::Settings {
     let margin = FANOUT as i16 * 64 - 220;
     renyi_erdos::Settings { margin, memory: MEMORY, period: Ticks(1), max_payload: MAX_MESSAGE }

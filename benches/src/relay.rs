@@ -1,5 +1,9 @@
-//! The `Standard` stack with the default `Config`, as an inner node of the trees of several
-//! origins.
+//! A benchmark fixture: one node that forwards broadcasts. It runs the `Standard` protocol stack
+//! with the default `Config`.
+//!
+//! Each sender (*origin*) packs its messages into a *stream* of numbered *segments*, which travel
+//! down a tree. The relay is an inner node of several such trees: it receives segments from a
+//! parent, and forwards them to its children.
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
@@ -22,7 +26,8 @@ const ORIGINS: u32 = 100;
 /// The peer number of the first child.
 const CHILDREN: u32 = 10;
 
-/// A node that has [`FANOUT`] children in each tree, and a full store.
+/// A node that has [`FANOUT`] children in each tree. Its store of segments for retransmission is
+/// already full, as in the steady state.
 #[derive(Debug)]
 pub struct Relay {
     node: Node<SocketPeer, Machine>,
@@ -120,7 +125,8 @@ impl Relay {
         (delivered, forwarded)
     }
 
-    /// The children acknowledge the latest segments, and so does this node.
+    /// Does the work between two batches of segments. The children acknowledge the latest segments,
+    /// and a timer makes this node send its own acknowledgements.
     pub fn rest(&mut self) {
         self.datagrams.clear();
         while let Some(index) = self.latest.pop() {
@@ -132,7 +138,7 @@ impl Relay {
         self.fire(streams::Timer::Tick);
     }
 
-    /// Fires a timer of broadcast.
+    /// Fires a timer of the broadcast protocol.
     pub fn fire(&mut self, timer: streams::Timer) {
         self.take([Event::Timer(Timer::Delivery(delivery::Timer::Streams(timer)))]);
     }

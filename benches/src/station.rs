@@ -9,8 +9,10 @@ use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Protoc
 
 use crate::{Arrivals, Identity};
 
-/// A minimal driver for a broadcast protocol in its steady state, with a generator of its input.
-/// The protocol knows every origin, and its tables have their final size.
+/// A minimal driver for a broadcast protocol, with a generator of its input.
+///
+/// The protocol is in its steady state: it has already had a message from every sender, and its
+/// tables have their final size.
 pub struct Station<P: Identity, X: Protocol<P>> {
     node: Node<P, X>,
     random: FromRng<Xoshiro256PlusPlus>,
@@ -75,7 +77,8 @@ impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Station<P, X> {
         self.arrivals(count, Arrivals::echo)
     }
 
-    /// The datagrams of earlier messages are no longer needed, so they are released first.
+    /// Generates `count` arrival events with `arrive`. First releases the datagram buffers of the
+    /// previous batch, which are no longer needed.
     fn arrivals(
         &mut self,
         count: usize,

@@ -32,9 +32,9 @@ pub struct Network {
     pub jitter: Duration,
     /// The probability that a datagram is lost.
     pub loss: f64,
-    /// A link on the way to node 0.
+    /// A slow link that all datagrams to node 0 must pass.
     pub bottleneck: Option<Bottleneck>,
-    /// The link through which each node sends.
+    /// The limits of each node's own outgoing link.
     pub uplink: Option<Bottleneck>,
     /// The longest packet that reaches node 0.
     pub mtu: Option<usize>,
@@ -61,7 +61,8 @@ pub struct Bottleneck {
 }
 
 impl Bottleneck {
-    /// When a packet leaves the link, unless it is dropped.
+    /// Queues a packet, and returns the time at which it leaves the link; `None` if it is dropped.
+    /// `idle_at` is the time at which the queue becomes empty.
     fn pass(self, idle_at: &mut Duration, arrives: Duration, size: usize) -> Option<Duration> {
         (*idle_at <= arrives + self.queue).then(|| {
             *idle_at =
@@ -89,8 +90,8 @@ pub struct Record {
     /// The bytes sent for each pair of sender and receiver. Recorded only if the network has
     /// uplinks.
     pub links: BTreeMap<(usize, usize), u64>,
-    /// The datagrams that have reached node 0, except for messages of its protocol stack, such as
-    /// probes.
+    /// The number of datagrams that have reached node 0. Datagrams that hold a bare message of the
+    /// `Standard` protocol stack, such as a membership probe, are not counted.
     pub received: u64,
     /// The datagrams that arrived at the bottleneck.
     pub offered: u64,
@@ -116,7 +117,8 @@ impl Record {
     }
 }
 
-/// When a node has woken, and the datagram that it got, with its source.
+/// One input of a node: its time, and the received datagram with its source address. A wake-up by a
+/// timer has no datagram.
 pub type Input = (Duration, Option<(SocketAddr, Vec<u8>)>);
 
 /// A cluster, and its network.
@@ -224,7 +226,8 @@ impl Testbed {
         self.add(builder.start(id(node), &entropy, self.now).expect("the settings are valid"));
     }
 
-    /// Adds a node whose [identity](Identity) has the next number.
+    /// Adds a node that the caller has started. Its [identity](Identity) must have the number
+    /// `n + 1`, where `n` is the number of nodes so far.
     pub fn add(&mut self, endpoint: Endpoint) {
         self.nodes.push(Node {
             endpoint,
@@ -337,7 +340,8 @@ impl Testbed {
         (delivered as usize, (next - delivered) as usize)
     }
 
-    /// Whether the running nodes have sent all their messages, and have delivered or reported each other's.
+    /// Whether all broadcasts between the running nodes are finished. Each message must have been
+    /// sent, and each receiver must have delivered it or reported it as missed.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         let running = || (0..self.nodes.len()).filter(|node| self.nodes[*node].is_running);

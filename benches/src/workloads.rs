@@ -1,4 +1,5 @@
-//! Workloads for a [`Testbed`]. All nodes have the default `Config`.
+//! Broadcast workloads that benchmarks and tests run on a [`Testbed`], a simulated cluster. All
+//! nodes have the default `Config`.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -23,7 +24,8 @@ pub fn local(size: usize, seed: u64) -> Testbed {
     Testbed::new(size, &Config::default(), LOCAL, seed)
 }
 
-/// Each sender sends `count` messages, one per interval, in turns.
+/// Makes each sender broadcast `count` messages, one per `interval`. The senders are evenly
+/// staggered within the interval.
 pub fn send(
     testbed: &mut Testbed,
     senders: Range<usize>,
@@ -40,7 +42,7 @@ pub fn send(
     }
 }
 
-/// Runs until all messages are delivered or reported.
+/// Runs until every message has been delivered or reported as missed.
 ///
 /// # Panics
 /// If that takes ten minutes.

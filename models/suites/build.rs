@@ -1,4 +1,5 @@
-//! Copies the core's protocols together with their seeded bugs; see `src/bugs.rs`.
+//! Generates the code for mutation testing. It copies the protocols of `rumormill-core`, and
+//! inserts deliberate (*seeded*) bugs that can be switched on at run time. See `src/bugs.rs`.
 
 #[path = "src/bugs"]
 mod bugs {
@@ -16,9 +17,11 @@ use std::{env, fs};
 use bugs::list::{BUGS, Bug};
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
-/// `cargo demo` sets this variable to compile only the suites of periodic gossip, one of which the
-/// demo runs. It is not a feature, since a feature must only add items, and since programs that
-/// turn off the default features rely on all suites.
+/// `cargo demo` sets this environment variable to shorten its build. Only the suites of periodic
+/// gossip are then compiled, since the demo runs one of them.
+///
+/// A Cargo feature would not work. A feature must not remove items. A default feature that adds the
+/// other suites would break existing programs that turn off the default features.
 const DEMO_ONLY: &str = "SUITES_FOR_RUMORMILL_DEMO";
 
 /// The protocols whose seeded copies `src/framework/spreaders.rs` needs, even for the demo.
@@ -36,7 +39,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             report(bug, "is expected in the missing file");
         }
     }
-    // A bug may be in a part of a protocol, which is in the protocol's folder.
+    // Maps a file to its protocol's top-level file. For example, a bug in `protocols/map/pass.rs`
+    // belongs to `protocols/map.rs`.
     let protocol = |file: &&str| {
         let depth = if file.starts_with("driver/session/") { 3 } else { 2 };
         let names: Vec<_> = file.trim_end_matches(".rs").split('/').take(depth).collect();
@@ -59,14 +63,16 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// The bugs of each file, with their numbers.
 type Bugs<'a> = BTreeMap<&'a str, Vec<(usize, &'a Bug)>>;
 
-/// Generates the seeded copy of a file as a module. If all its submodules are public, the copy
-/// reuses the core's submodules that have no bug. Otherwise all are copied, since they share
-/// private types.
+/// Generates a module that holds the copy of a file, with its seeded bugs.
+///
+/// If all submodules of the file are public, only the submodules with bugs are copied, and the rest
+/// are reused from the core. Otherwise all submodules are copied, since they share private types.
 fn module(core: &Path, file: &str, bugs: &Bugs<'_>) -> Result<String, Box<dyn Error>> {
     let path = core.join(file);
     println!("cargo:rerun-if-changed={}", path.display());
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-    // A checkout may have CRLF, whereas rustc reads the line ends in the list of bugs as LF.
+    // A checkout may have CRLF line endings. The bugs' patterns are string literals, in which rustc
+    // always uses LF, so they would not match without this conversion.
     let text = text.replace("\r\n", "\n");
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
     let code = bugs.get(file).map_or_else(|| Ok(code.into()), |bugs| seeded(code, bugs))?;
@@ -100,9 +106,10 @@ fn module(core: &Path, file: &str, bugs: &Bugs<'_>) -> Result<String, Box<dyn Er
     Ok(replaced)
 }
 
-/// The sources of the core. In a package `core` is a folder with the files, in a checkout a
-/// symbolic link to it, and in a checkout without symbolic links a file with the target of the
-/// link.
+/// Finds the directory with the core's sources, through the entry `core` in this package.
+///
+/// In a published package, that entry is a directory. In a Git checkout, it is a symbolic link.
+/// Where symbolic links are not supported, Git writes a text file that holds the link's target.
 fn core_sources(here: &Path) -> PathBuf {
     let link = here.join("core");
     match fs::read_to_string(&link) {
@@ -137,7 +144,8 @@ fn report(Bug { name, right, file, .. }: &Bug, misfit: &str) {
     );
 }
 
-/// The index of the function with the bug, and its body with the bug.
+/// Applies a bug to `code`. Returns the index of the one function that changes, and its new body.
+/// `right` holds the ranges of the original function bodies.
 fn wrong_body(
     code: &str,
     right: &[Range<usize>],
@@ -181,8 +189,8 @@ fn find_bodies(tokens: TokenStream, found: &mut Vec<Range<usize>>) {
     }
 }
 
-/// Layers that the copied stacks import from the seeded copies, so that a stack has its layers'
-/// bugs.
+/// The modules that a copied protocol stack must import from the other copies, instead of from the
+/// core. A bug in such a layer then also takes effect in the stack.
 const LAYERS: [(&str, &str); 7] = [
     ("protocols", "fanout"),
     ("protocols", "periodic_gossip::{self,"),

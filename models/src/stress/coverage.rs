@@ -1,4 +1,5 @@
-//! Counts what really happened, so that a fault that never strikes is noticed.
+//! Counts how often each fault and each rare code path occurred in a stress run. A count of zero
+//! reveals that the test has not exercised that case.
 
 use std::cell::RefCell;
 use std::ops::AddAssign;
@@ -139,8 +140,9 @@ impl Coverage {
         NAMES.iter().copied().zip(self.0)
     }
 
-    /// The counters of network and process faults, which come first in the list. NAT is left out,
-    /// since it concerns only clients.
+    /// The counters of network and process faults, which come first in `counters!`. The NAT counter
+    /// is left out, since it concerns only clients (processes that use the cluster without being
+    /// members).
     pub(super) fn faults(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let faults = self.counts().take(Counter::Drifted as usize + 1);
         faults.filter(|(name, _)| *name != NAMES[Counter::Nat as usize])
@@ -165,8 +167,8 @@ impl AddAssign<&Self> for Coverage {
     }
 }
 
-/// The coverage of a run in progress. Counting needs only a shared reference, so that an oracle can
-/// count without being able to change the cluster.
+/// The coverage of a run in progress. Counting needs only a shared reference, so that the checking
+/// code (the *oracles*) can count while it has read-only access to the cluster.
 #[derive(Default)]
 pub(crate) struct Counters(RefCell<Coverage>);
 

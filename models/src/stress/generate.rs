@@ -75,10 +75,11 @@ impl Scenario {
 
     fn draw_settings_and_steps(seed: u64) -> Self {
         let mut draw = Generator { source: seeded(seed), scenario: Self::idle(seed, 2) };
-        // Two of every 20 seeds get a special scenario. One tests a single degraded member
-        // (`degrade_one`), and the other tests joins and departures without crashes (`scale`). The
-        // other 18 get a general scenario. Of these, two use an overlay, and one adds shard
-        // placement.
+        // Of every 20 seeds, two get a special scenario: `degrade_one` tests a single degraded
+        // member, and `scale` tests joins and departures without crashes.
+        //
+        // The other 18 seeds get a general scenario. Two of the 18 use overlay mode, in which each
+        // node knows only a few neighbours (its partial view). One of the 18 adds shard placement.
         if seed % 20 == 19 {
             draw.degrade_one();
             return draw.scenario;
@@ -96,7 +97,8 @@ impl Scenario {
             let (kind, at) = (draw.one_of(&kinds), draw.uniform_time(span));
             kind(&mut draw, at);
         }
-        // Every scenario has some confirmed messages.
+        // Every general scenario has some confirmed messages, whose senders wait for
+        // acknowledgements.
         for _ in 0..draw.number(1..=8) {
             let at = draw.uniform_time(span + 15_000);
             draw.step(at, |it| Action::Send(it.confirmed_message()));
@@ -273,7 +275,8 @@ impl Generator {
         self.flood(at + Duration::from_millis(200));
     }
 
-    /// Lets an operator forget a member that has crashed, or is only cut off.
+    /// Crashes a member or cuts it off. An operator then removes it from the member list with
+    /// `forget`.
     fn forget(&mut self, at: Duration) {
         let (other, length) = (self.node(), self.time(20_000..=60_000));
         let cut =
@@ -310,7 +313,7 @@ impl Generator {
         self.bounded(Burst { count, bytes, confirmation }, 1)
     }
 
-    /// One short message with a confirmation.
+    /// One short message, whose sender waits for acknowledgements from a randomly chosen quorum.
     fn confirmed_message(&mut self) -> Burst {
         let percent = self.one_of(&[100, 100, 100, 51]);
         let number = Quorum::AtLeast(self.number(1..=self.scenario.nodes) as u32);

@@ -82,10 +82,10 @@ struct Finished {
     activity: Activity,
     /// For each property, whether it has held.
     held: Vec<bool>,
-    /// The last steps of the handlers, if they were logged.
+    /// The last calls of the protocol's handlers, as text. Empty unless the run was logged.
     steps: Vec<String>,
     states: Vec<String>,
-    /// The scenario as it has happened.
+    /// The scenario with the times at which its steps really happened.
     timeline: Scenario,
 }
 
@@ -133,8 +133,10 @@ impl StressCheck {
         Self { settle_within, ..self }
     }
 
-    /// The simulated time for which a run goes on after all liveness properties have held. The default is a
-    /// minute if one of them is [eventually always](ClusterProperty::eventually_always), and otherwise zero.
+    /// Sets the simulated time for which a run goes on after all liveness properties have held.
+    ///
+    /// The default is zero. If there is an [eventually always](ClusterProperty::eventually_always)
+    /// property, the default is a minute.
     pub fn observe_for(self, time: Duration) -> Self {
         Self { observe_for: Some(time), ..self }
     }
@@ -210,9 +212,10 @@ impl StressCheck {
         let cause = |it: &Finished| (it.run.violation.as_ref().map(|it| it.invariant), it.violated);
         let fails =
             |scenario: &Scenario| cause(&self.play(target, scenario, None)) == cause(failure);
-        // Shrinking must not cause a different failure. The goal "all nodes read 2" fails trivially
-        // if the write is removed. Such a goal also fails in an empty scenario, and in that case
-        // all requests are kept.
+        // Shrinking must not cause a different failure. For example, the liveness property "all
+        // nodes read 2" fails trivially once the request that writes 2 is removed. To recognise
+        // such a property, run the scenario without any steps. If it still fails, keep all
+        // requests.
         let (seed, properties) = (found.seed, target.properties());
         let needs_requests = failure.violated.is_some_and(|it| !properties[it].kind.is_safety())
             && fails(&Scenario { steps: Vec::new(), ..found.clone() });

@@ -1,4 +1,5 @@
-//! The oracles, which compare what the nodes report with the ground truth.
+//! The stress test's *oracles*: checkers that compare what the nodes report with what really
+//! happened in the simulation.
 //!
 //! An oracle keeps its own record in private fields, and reads everything else from a `&Cluster`,
 //! through which it can change only the coverage counters. So no oracle can change a node or
@@ -58,7 +59,7 @@ pub(crate) struct Oracles {
 }
 
 impl Oracles {
-    /// Begins the records of a new process, which has the next `Pid`.
+    /// Adds an entry for a newly started process to each oracle that keeps a list indexed by `Pid`.
     pub(crate) fn on_spawn(&mut self) {
         self.broadcast.on_spawn();
         self.freshness.on_spawn();

@@ -1,5 +1,8 @@
 //! The description of one stress run: its settings and its timed steps. `Display` prints it for
 //! failure reports.
+//!
+//! Each step applies an action to one node, which the comments below call "the node". A *client* is
+//! a short-lived process that uses the cluster without becoming a member.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -38,7 +41,8 @@ pub struct Scenario {
     pub(super) mtu_lifetime: Option<Duration>,
     /// The duration of a disk commit; `None` if the nodes have no data directories.
     pub(super) disk: Option<Duration>,
-    /// Whether the last node has little capacity for the map, until the faults end.
+    /// Whether the last node's replica of the map has a very small capacity. The normal capacity is
+    /// restored when the faults end.
     pub(super) has_small_node: bool,
     /// Whether a full buffer drops messages instead of making the publisher wait. If set, this
     /// applies to most publications, and to half of the slow subscriptions.
@@ -96,7 +100,7 @@ pub(crate) enum Action {
     },
     Network(Fault, Duration),
     Write(Writes),
-    /// Puts an ephemeral entry.
+    /// Writes an ephemeral map entry, which expires once its writer is gone.
     Register,
     /// Offsets the node's system clock from the true time by this number of seconds.
     SetClock(i64),
@@ -119,9 +123,10 @@ pub(crate) enum Action {
         bytes: usize,
         delay: Duration,
     },
-    /// All others subscribe, and the node publishes, writes and queries at a steady rate.
+    /// The node publishes, writes and queries at a steady rate. All other members subscribe to its
+    /// topic.
     Load(Load),
-    /// Asks for the statistics of a gauge.
+    /// Collects cluster-wide statistics of a gauge, a number that each member sets locally.
     Collect,
     Search(Search),
     /// A client joins through the node, searches, and leaves.
@@ -129,11 +134,11 @@ pub(crate) enum Action {
         is_behind_nat: bool,
         search: Search,
     },
-    /// Estimates the size by random walks.
+    /// Estimates the cluster size by random walks.
     SampleSize,
     /// Makes one shard call for each of this many keys.
     CallShards(u8),
-    /// Sets the node's weight in the placement.
+    /// Sets the node's weight, which determines its share of the shards.
     SetWeight(u8),
     /// Submits request number `index` to the hosted (user-defined) protocol. The request stays
     /// queued until the node accepts it.
@@ -143,15 +148,16 @@ pub(crate) enum Action {
     },
 }
 
-/// The settings of a placement, and of the application that serves it.
+/// The settings of shard placement, and of the simulated application that serves the shards.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Sharding {
     pub(super) shards: u32,
-    /// Whether the shards of a failed member wait for its return.
+    /// Whether the shards of a failed member wait for its return, instead of being reassigned.
     pub(super) waits: bool,
     /// The extra bytes in the state of the first shard.
     pub(super) padding: usize,
-    /// The time that each job takes.
+    /// The time that the application takes for each job, such as starting a shard or running a
+    /// call.
     pub(super) delay: Duration,
 }
 
@@ -163,7 +169,8 @@ pub(crate) struct Search {
     pub(super) delay: Duration,
 }
 
-/// A steady load: its number of [rounds](ROUND), and the bytes of each message, value and reply.
+/// A steady load that lasts for a number of [rounds](ROUND). The other fields give the length in
+/// bytes of each published message, map value and query reply.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Load {
     pub(super) rounds: u32,
@@ -263,7 +270,7 @@ impl Scenario {
     }
 }
 
-/// A fault of the network. The first three affect all nodes.
+/// A fault of the network. `Loss`, `Duplication` and `Delay` affect all nodes.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Fault {
     Loss {
@@ -336,7 +343,7 @@ pub(crate) enum Quorum {
 }
 
 impl Fault {
-    /// Whether all members stay reachable.
+    /// Whether the fault is so mild that all members stay reachable.
     pub(super) fn is_mild(&self) -> bool {
         match self {
             Self::Loss { percent } | Self::LinkLoss { percent } => *percent <= 5,

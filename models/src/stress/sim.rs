@@ -264,8 +264,8 @@ impl<'a> ClusterSim<'a> {
         }
     }
 
-    /// Whether a datagram that must not be fragmented fits the MTU of its link. Such a datagram is
-    /// either a bundle of data or a probe.
+    /// Whether a datagram fits the MTU of its link. This matters only for large datagrams that must
+    /// not be fragmented: bundled data (`is_data`), and the probes of path MTU discovery.
     fn passes_mtu(&self, path: (usize, usize), length: usize, is_data: bool) -> bool {
         let Cluster { scenario, now, coverage, .. } = &self.cluster;
         let fits = length <= scenario.longest_datagram(*now, path);

@@ -1,4 +1,4 @@
-//! The invariants that must hold in every run, and their violations.
+//! The invariants that must hold in every run of the stress test, and the report of a violation.
 
 use std::fmt;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub enum Invariant {
     /// A member may block a sender only for a limited time, even if it has failed or has stopped
     /// reading.
     Progress,
-    /// After the faults, lists agree and every member can reach all others.
+    /// After the faults have ended, all member lists agree, and every member can reach all others.
     Recovery,
     /// The node does not panic.
     NoPanic,
@@ -40,8 +40,8 @@ pub enum Invariant {
     Deletion,
     /// A node restores what it has stored, or refuses a damaged disk.
     Durability,
-    /// Equal replicas exchange only digests, and the cost of one difference is logarithmic in the
-    /// number of keys.
+    /// Equal replicas exchange only digests. The traffic needed to repair one differing key is
+    /// logarithmic in the number of keys.
     Cost,
     /// An established subscription gets each message of a topic once and in order, or a report that
     /// it was missed. Only subscribers are sent the message.
@@ -51,11 +51,12 @@ pub enum Invariant {
     Queries,
     /// Statistics include all reachable members, and are exact for the included members.
     Statistics,
-    /// A search asks a node at most once, yields only true hits, and ends once. A flood without
-    /// loss yields all hits.
+    /// A search asks each node at most once, yields only results that a node has really given, and
+    /// ends exactly once. A flooded search yields all results if no message is lost.
     Searches,
-    /// After the faults, the nodes of an overlay correctly estimate their number, and the aggregate
-    /// of their values. Each request to sample the size gets exactly one result.
+    /// After the faults, nodes with partial views correctly estimate the cluster size, and the
+    /// mean, minimum and maximum of their values. Each request to sample the size gets exactly one
+    /// result.
     Size,
     /// Without network faults, any number of crashes is detected within a bounded time.
     Detection,
@@ -85,8 +86,8 @@ pub enum Invariant {
     /// A node marks its answers as stale after 20 probe intervals without hearing from any member.
     /// Once the cluster has recovered, no answers are marked.
     Freshness,
-    /// A node that leaves without a firm deadline hands all its shards over if it can reach a
-    /// taker. Otherwise it stops them.
+    /// A node that leaves without a hard deadline hands over all its shards, provided that it can
+    /// reach a member that accepts them. If it cannot, it stops the shards.
     Departure,
 }
 

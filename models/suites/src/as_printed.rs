@@ -1,9 +1,11 @@
 //! The algorithms of "The Art of Programming Gossip-based Systems", transcribed line by line, and
-//! the bugs that the model checker finds in them. Also compares the formulas of the article "Gossip
-//! based dissemination" with exact values.
+//! the bugs that the model checker finds in them.
 //!
-//! These protocols are not meant for use. [`catalogue`] has the properties that a reader may expect
-//! of the listings, each with the smallest model that proves or refutes it.
+//! These protocols are not meant for use. [`catalogue`] lists the properties that a reader of the
+//! paper may expect. Each comes with the smallest model that proves or refutes it.
+//!
+//! This module also compares the formulas of a second text, "Gossip based dissemination", with
+//! exact values.
 
 pub mod cyclon;
 pub mod dissemination;

@@ -2,15 +2,16 @@
 //! fail.
 //!
 //! A seeded bug is one text replacement in a file of the core. The build script applies it to a
-//! copy of the file, so the copy differs from the protocol only in its bug, and the core contains
-//! no test code. A protocol with private submodules is copied with its whole directory, and any
-//! file in it can have bugs. The text to replace must occur exactly once, in one function;
-//! otherwise the build fails and names the entry of [`list`] to correct.
+//! copy of the file, so the core itself contains no test code. A protocol with private submodules
+//! is copied with its whole directory, and any file in it can have bugs.
 //!
-//! Each file is copied once for all its bugs, since a copy for each bug would take minutes to
-//! compile: a function with bugs has a body for each of them, and [`with`] selects one at run time.
-//! The selection is local to the thread, so a check must run its handlers on the thread that called
-//! [`with`].
+//! The text to replace must occur exactly once, inside one function. Otherwise the build fails, and
+//! names the entry of [`list`] to correct.
+//!
+//! A separate copy for each bug would take minutes to compile, so all bugs of a file share one
+//! copy. In that copy, an affected function has one body for each of its bugs, and [`with`] selects
+//! a bug at run time. The selection is thread-local, so the protocol must run on the thread that
+//! called [`with`].
 #![allow(
     dead_code,
     missing_docs,

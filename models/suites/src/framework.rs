@@ -14,8 +14,9 @@ pub(crate) mod views;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Converts between a type of the core and its copy with seeded bugs, in either direction. The two
-/// are distinct Rust types with the same encoding, so the value is serialised and read back.
+/// Converts between a type of the core and its mutated copy in `crate::bugs`, in either direction.
+/// The two are distinct Rust types with the same encoding, so the value is serialised and read
+/// back.
 pub(crate) fn recast<T: Serialize, U: DeserializeOwned>(value: &T) -> U {
     let bytes = postcard::to_allocvec(value).expect("values have lengths known before writing");
     postcard::from_bytes(&bytes).expect("a copy is written as the original is")

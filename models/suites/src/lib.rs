@@ -151,8 +151,8 @@ impl Suite {
         self
     }
 
-    /// Lets stateright decide the `surely` properties too. This can square the number of states, so
-    /// it suits only small suites.
+    /// Makes stateright cross-check the `surely` (liveness) properties too. This can square the
+    /// number of states, so use it only for small suites.
     fn cross_checking_liveness(mut self) -> Self {
         self.cross_checks_liveness = true;
         self

@@ -1,4 +1,5 @@
-//! The suites of the built-in protocols, with one module for each protocol.
+//! The model-checking suites of the built-in protocols, with one module for each protocol. A
+//! *suite* is a small model with the properties that must hold in it.
 
 mod adoption;
 mod averaging;

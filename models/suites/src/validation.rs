@@ -198,7 +198,7 @@ impl Target {
         self.digits.split_once('.').map_or(0, |(_, after)| after.len())
     }
 
-    /// The standard error of the reference value, if runs have this standard deviation.
+    /// The standard error of the reference value, given the standard deviation of a single run.
     fn error(&self, deviation: f64) -> f64 {
         match self.source {
             Source::Exact | Source::Law | Source::Published | Source::Steady => 0.0,

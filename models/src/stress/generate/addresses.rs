@@ -1,4 +1,4 @@
-//! Adds a restart in which nodes get each other's addresses, as containers do.
+//! Adds to a stress scenario a restart in which nodes get each other's addresses, as containers do.
 
 use std::time::Duration;
 
@@ -11,13 +11,14 @@ use crate::stress::scenario::Action;
 const JOINING: u32 = 12;
 
 impl Generator {
-    /// Appends the restart after all other steps. Some or all nodes stop, and one of them may stay
-    /// down while the others rotate the key.
+    /// Appends the restart after all other steps. Some or all nodes stop, swap their addresses, and
+    /// start again. One of them may stay down. The running nodes then send messages and rotate the
+    /// encryption key.
     pub(super) fn permute_addresses(&mut self) {
         let (joining, nodes) =
             (self.scenario.config.probe_interval() * JOINING, self.scenario.nodes);
-        // Do not let the nodes join through each other in a chain. After the addresses are swapped,
-        // the chain could form a cycle.
+        // Turn off chained joining, in which node `i` joins through the address of node `i - 1`.
+        // After the addresses are swapped, that chain could form a cycle.
         (self.scenario.is_encrypted, self.scenario.is_chained) = (true, false);
         if self.one_in(2) {
             self.scenario.disk.get_or_insert(Duration::from_millis(5));

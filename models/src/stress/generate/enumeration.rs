@@ -20,10 +20,11 @@ const INSTANT: Duration = Duration::from_micros(1);
 /// How long a service manager takes to restart a process.
 const RESTART: Duration = Duration::from_millis(10);
 
-/// The length of a partition in probe intervals. The two sides declare each other failed.
+/// The length of a partition, in probe intervals. It is long enough for the two sides to declare
+/// each other failed.
 const PARTITION: u32 = 20;
 
-/// The steps of one fault.
+/// The steps that inject one fault at one particular time, such as a crash and its restart.
 type Placement = Vec<Step>;
 
 /// The faults that an enumeration covers. `Display` describes them.
@@ -147,8 +148,8 @@ fn of_nodes(script: &Scenario, times: Vec<Duration>) -> Vec<Placement> {
         let restart =
             |moves| [all(at, Action::Crash), all(at + RESTART, Action::Start { moves })].concat();
         faults.extend([all(at, Action::Crash), all(at, Action::Leave), restart(false)]);
-        // Also restart the nodes at new addresses, unless all of them are seed nodes, which never
-        // move.
+        // Also restart the nodes at new addresses. Seed nodes never change their address, so skip
+        // this fault if the set contains only seed nodes.
         faults.extend(nodes.iter().any(|node| *node >= script.seeds).then(|| restart(true)));
         // Skip sets that contain node 0, since their complements give the same partitions.
         if let [node @ (1..), ref others @ ..] = nodes[..] {

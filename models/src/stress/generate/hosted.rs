@@ -21,7 +21,7 @@ impl Scenario {
             *nodes = check.nodes.into();
             config.expected_size = config.expected_size.and(Some(check.nodes.into()));
         }
-        // The limits concern only the built-in services.
+        // Undo the random limits, since they affect only the built-in services.
         draw.scenario.config.limits = Limits::default();
         draw.scenario.has_port_mapping = draw.one_in(8);
         let span = draw.one_of(&[5_000, 20_000, 60_000]);
@@ -59,7 +59,8 @@ impl Scenario {
     }
 }
 
-/// Exchanges the times of each node's requests, so that they ascend.
+/// Reassigns the times among each node's requests, so that the node makes its requests in the order
+/// in which they are listed.
 fn put_in_order(requests: &mut [Step]) {
     requests.sort_by_key(|step| step.node);
     for steps in requests.chunk_by_mut(|one, next| one.node == next.node) {
@@ -70,8 +71,9 @@ fn put_in_order(requests: &mut [Step]) {
 }
 
 impl Generator {
-    /// Adds faults soon after requests, when commits are running: a disk fails, or one or all nodes
-    /// crash. The requests are the steps from index `first` on.
+    /// Adds faults soon after requests, while the resulting disk writes are likely to be in
+    /// progress. Either a disk fails, one node crashes, or all nodes crash. `first` is the index of
+    /// the first step that is a request.
     fn faults_of_disks(&mut self, first: usize, restarts: bool) {
         let (latency, last) = (self.log_uniform(1..=300), self.scenario.steps.len() - 1);
         self.scenario.disk = Some(Duration::from_millis(latency as u64));

@@ -1,4 +1,6 @@
-//! Generates a scenario with the default settings, a steady load, and one degraded member.
+//! Generates a stress scenario with the default settings, a steady load, and one *degraded* member.
+//!
+//! That member crashes, pauses or has a bad link. It must not delay the healthy members.
 
 use std::time::Duration;
 
@@ -9,8 +11,10 @@ use crate::stress::sim::workload::load::{ROUND, WARM_UP};
 /// The time at which the load begins. The cluster has formed by then.
 const BEGIN: Duration = Duration::from_secs(5);
 
-/// The number of rounds of the load. It is small enough that the total traffic fits into
-/// `Config::lag_allowance`, even with the longest messages and a member that receives nothing.
+/// The number of rounds of the load; each round publishes one message.
+///
+/// A publisher has to wait once a subscriber is `Config::lag_allowance` bytes behind. With this few
+/// rounds, that never happens, even if the degraded member receives nothing.
 const ROUNDS: u32 = 300;
 
 impl Generator {

@@ -1,4 +1,5 @@
-//! Gives the links different and changing MTUs, which most nodes then discover.
+//! Adds path MTU discovery to a stress scenario. Each link gets its own random MTU, which changes
+//! periodically.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use super::Generator;
 use crate::simulate::{below, seeded};
 use crate::stress::Scenario;
 
-/// Separates the random stream of MTUs from the streams of the scenario and of its run.
+/// An arbitrary constant that is mixed into the seed. It makes the random choices about MTUs
+/// independent of the scenario's other random choices.
 const STREAM: u64 = 0x006d_7475 << 40;
 
 const MTUS: [usize; 6] = [1500, 3900, 8500, 9000, 9000, 65_536];

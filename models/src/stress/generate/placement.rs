@@ -1,5 +1,8 @@
-//! Adds shard placement to a scenario: calls to shards, weight changes, and members that join and
-//! leave.
+//! Adds shard placement, which distributes shards of application state over the members, to a
+//! stress scenario.
+//!
+//! The added steps call shards, make members join and leave, and change members' *weights*. A
+//! member's weight determines its share of the shards.
 
 use std::mem;
 use std::time::Duration;
@@ -12,7 +15,8 @@ use crate::stress::scenario::{Action, Fault, Sharding};
 /// The period over which the steps are spread, in milliseconds.
 const SPAN: usize = 30_000;
 
-/// How long a link of a leaving node stays blocked. The node would not wait this long for the link.
+/// How long the link between a leaving node and node 1 stays blocked. This is longer than the
+/// leaving node would wait, so any shards for node 1 must take another route.
 const BLOCKED: Duration = Duration::from_secs(45);
 
 /// Faults that are too mild to get a member declared failed, except in rare cases. The pause is

@@ -1,4 +1,5 @@
-//! Short scripts of everyday use, into which [faults are placed](super::enumeration).
+//! Short, fault-free stress scenarios (*scripts*) of everyday use, such as joining or writing.
+//! [`enumeration`](super::enumeration) repeats each script with every possible fault.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Adds searches to a scenario.
+//! Adds searches to a stress scenario. A search spreads through the cluster by flooding, expanding
+//! rings or random walks, and collects results from the nodes that it reaches.
 
 use std::time::Duration;
 

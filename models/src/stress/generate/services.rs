@@ -1,4 +1,5 @@
-//! Adds topics, queries and statistics to a scenario.
+//! Adds the use of three services to a stress scenario: publish/subscribe topics, queries to all
+//! members, and cluster-wide statistics.
 
 use std::time::Duration;
 
@@ -50,8 +51,8 @@ impl Generator {
         }
     }
 
-    /// Subscribes each subscriber to all topics as well. The topics then have the same recipients
-    /// and share batches, although the subscriptions differ.
+    /// Gives each subscriber an extra subscription to all topics (`>`). All topics then have the
+    /// same recipients, so a publisher can put messages of different topics into one batch.
     fn level_audiences(&mut self) {
         for step in self.scenario.steps.clone() {
             if let Action::Subscribe { .. } = step.action {
@@ -96,7 +97,8 @@ impl Generator {
         }
     }
 
-    /// Subscriptions begin and end among the publications.
+    /// Makes one node subscribe and unsubscribe repeatedly, while a node publishes just after each
+    /// change.
     fn race(&mut self, mut at: Duration) {
         let (subscriber, publisher) = (self.node(), self.node());
         for _ in 0..self.number(2..=12) {
@@ -126,7 +128,8 @@ impl Generator {
         self.push(start, node, publication);
     }
 
-    /// A subscriber is behind with one topic, while its publisher goes on with another.
+    /// Floods a topic that a subscriber reads slowly. The same publisher then sends a message on a
+    /// second topic, which that subscriber reads promptly.
     fn slow_and_prompt_topics(&mut self, at: Duration) {
         let (subscriber, publisher, [slow, _, prompt]) = (self.node(), self.node(), TOPICS);
         let flood = self.bounded(Burst { count: 50, bytes: 30_000, confirmation: None }, 1);
@@ -142,8 +145,9 @@ impl Generator {
         }
     }
 
-    /// Adds a series of queries. A long series has slow handlers and comes from two nodes, since
-    /// one node alone cannot exceed a member's limit of running queries.
+    /// Adds a series of queries. A long series tries to exceed a member's limit of running queries.
+    /// For that it needs slow handlers, and two asking nodes, since one node alone cannot exceed
+    /// the limit.
     fn queries(&mut self, at: Duration) {
         let (node, most) = (self.node(), self.one_of(&[2, 20]));
         let count = self.number(2..=most);

@@ -105,7 +105,8 @@ impl Scenario {
         };
         loop {
             let before = best.clone();
-            // The time of a run grows with the square of the nodes, so nodes are removed first.
+            // Remove nodes first. The time of a run grows with the square of the number of nodes,
+            // so this speeds up all later attempts.
             for size in halves(best.nodes) {
                 for first in (0..best.nodes).step_by(size).rev() {
                     attempt(&mut best, &|it| {
@@ -165,7 +166,8 @@ impl Scenario {
                 Fault::Loss { .. } | Fault::Duplication { .. } | Fault::Delay(_),
                 _,
             ) => {
-                // These faults affect all nodes, so they outlive the node of their step.
+                // These faults affect all nodes. Keep them even if their step names the removed
+                // node, by assigning the step to node 0.
                 *node = 0;
                 true
             }

@@ -1,4 +1,8 @@
-//! Records the calls to a hosted protocol and their answers, and checks that they are linearizable.
+//! Records the calls to a user's protocol during a stress run, and checks that they are
+//! linearizable.
+//!
+//! A *call* is a request that expects an answer. The protocol answers with a *notice*, an output to
+//! its application.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -45,7 +49,8 @@ impl<'a> Callers<'a> {
         self.history_oracle.iter_mut().for_each(|it| it.call(index, self.target.operation(index)));
     }
 
-    /// Takes the answers of a process; returns whether there were any. A call that fails stays open in the history.
+    /// Records the new answers of a process, and returns whether there were any. A failed call may
+    /// still take effect, so the linearizability check keeps treating it as pending.
     pub(super) fn collect(
         &mut self,
         now: Duration,

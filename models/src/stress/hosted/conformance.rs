@@ -1,6 +1,8 @@
-//! Tests that real `Endpoint`s treat a hosted protocol as the model checker's [hosted
-//! world](crate::world::hosted) assumes. A *spy* protocol logs all that it observes, and the log is
-//! checked against the model's rules.
+//! Tests that real `Endpoint`s treat a hosted (user-defined) protocol as the model checker assumes.
+//! The assumptions are those of its [hosted world](crate::world::hosted).
+//!
+//! A *spy* protocol logs all that it observes, including its *view*: the peers that it is told are
+//! up. The log is then checked against the model's rules.
 //!
 //! `tools/stress/seeded.py` plants bugs in the node to confirm that these tests catch them.
 
@@ -73,7 +75,7 @@ fn network(fault: Fault, seconds: u64) -> Action {
     Action::Network(fault, Duration::from_secs(seconds))
 }
 
-/// A partition that lasts until both sides have forgotten their transport paths.
+/// A partition that lasts until both sides have discarded the state of their connections.
 fn partition() -> Action {
     network(Fault::Partition { others: Vec::new(), is_one_way: false }, 150)
 }

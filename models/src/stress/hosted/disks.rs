@@ -1,5 +1,7 @@
-//! Simulated disks for a durable protocol. A commit takes time and can fail. If the node crashes
-//! meanwhile, the commit is applied either completely or not at all.
+//! Simulated disks for the stress test of a user's protocol that stores its state.
+//!
+//! A *commit* writes a batch of records. It takes time and can fail. If the node crashes meanwhile,
+//! the commit is applied either completely or not at all.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -48,8 +50,8 @@ impl Disks {
         disk.records.clone()
     }
 
-    /// Ends the commit that is due, and begins the next. A failed commit may reach the disk
-    /// nevertheless.
+    /// Finishes the node's current commit if its time is up, and begins the next commit. A commit
+    /// that is reported as failed may still have reached the disk.
     pub(super) fn serve(
         &mut self,
         now: Duration,

@@ -37,14 +37,14 @@ pub(crate) struct Monitor<'a> {
     activity: Activity,
     /// When each request was submitted, by its index. Includes a request whose handler panicked.
     made_at: BTreeMap<usize, Duration>,
-    /// For each node that runs the protocol: its process, and its state when the predicates last
-    /// saw it.
+    /// For each node that runs the protocol: its process, and a copy of its protocol state from the
+    /// last evaluation of the properties.
     running: BTreeMap<usize, (Pid, Seen)>,
     /// The time since the cluster recovered from the faults, updated once per probe interval.
     /// `None` until it has recovered.
     waited: Option<Duration>,
-    /// The value of `waited` when all liveness properties came to hold. `None` while one is
-    /// outstanding.
+    /// The value of `waited` when all liveness properties came to hold. `None` while any of them
+    /// does not hold yet.
     settled_since: Option<Duration>,
     /// For each property, whether its predicate has held. A liveness property counts as held only
     /// while all nodes are running. `AgainIfFair` and `PossibleFromEverywhere` count only after the

@@ -1,4 +1,5 @@
-//! The results of a stress check.
+//! The results of stress-testing a user's protocol: a summary if all runs pass, and otherwise the
+//! reason for the failure.
 
 use std::fmt;
 use std::ops::AddAssign;
@@ -124,7 +125,8 @@ pub enum Failure {
     /// There is nothing to check.
     #[error("a stress check needs at least one property")]
     NoProperties,
-    /// The property of this name bounds a probability.
+    /// The property of this name bounds a probability. No single run can refute such a property, so
+    /// a stress check does not support it.
     #[error("`{0}` bounds a probability, which no single run can refute; check it with `explore`")]
     Probability(&'static str),
     /// The linearizability of a run's history could not be decided.

@@ -1,6 +1,8 @@
-//! The last steps of a hosted protocol's handlers, for a counterexample.
+//! Logs the last steps of a user's protocol, to show them in a stress test's counterexample. A
+//! *step* is one call of one of the protocol's handlers.
 //!
-//! Only the final replay of a shrunk scenario is logged, so passing runs format nothing.
+//! The log is enabled only when a failing scenario has been minimised and is run for the last time.
+//! Passing runs therefore spend no time on formatting.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,7 +34,8 @@ struct Step {
     pid: Pid,
     /// The time by the process's own clock.
     at: Duration,
-    /// The input, followed by the messages and notices.
+    /// Descriptions of the step's input, and then of its outputs: messages to peers, and notices to
+    /// the application.
     parts: Vec<String>,
     /// A line for each field of the state that has changed.
     changes: Vec<String>,
@@ -61,7 +64,8 @@ impl StepLog {
         })
     }
 
-    /// A heading and the last steps; nothing if no handler has run.
+    /// Formats the log as a heading followed by the last steps. Returns no lines if no handler has
+    /// run.
     pub(super) fn lines(&self, processes: &[Process]) -> Vec<String> {
         let log = lock(&self.0);
         let steps = Vec::from_iter(log.finished.iter().chain(&log.current));

@@ -1,5 +1,5 @@
-//! The protocol under test, behind a trait that erases its types. Only this file is compiled again
-//! for each protocol.
+//! Hides the types of the user's protocol behind the trait `Target`. The rest of the stress test is
+//! therefore not generic, and need not be compiled again for each protocol.
 
 use std::any::Any;
 use std::time::Duration;
@@ -35,10 +35,11 @@ pub(crate) struct Claim {
     pub(super) must_last: bool,
 }
 
-/// A protocol with its requests and properties, which are known by their indices.
+/// The protocol under test, with a list of requests and a list of properties. The methods refer to
+/// requests and properties by their indices in these lists.
 pub(crate) trait Target {
-    /// The properties. Linearizability comes last, and has a [history oracle](Self::history_oracle)
-    /// instead of a predicate.
+    /// The properties. If linearizability is checked, it is the last property. It has no predicate:
+    /// [`history_oracle`](Self::history_oracle) checks it instead.
     fn properties(&self) -> Vec<Claim>;
     fn history_oracle(&self) -> Option<Box<dyn HistoryOracle>>;
     /// The node and the text of each request.

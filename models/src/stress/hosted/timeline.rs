@@ -1,4 +1,5 @@
-//! Rewrites a scenario to show what happened in its run, for a counterexample.
+//! Builds the timeline that a stress test's counterexample shows. The timeline can differ from the
+//! planned scenario, for example because a request had to wait for its node to restart.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -38,8 +38,8 @@ struct Ledger {
     open: usize,
     /// The members that the sender has to wait for when it leaves.
     audience: Pids,
-    /// For each member, the first sequence number that it must not miss. The entry is created when
-    /// a ready sender first sends with that member in `audience`.
+    /// For each member, the first sequence number that the member must not miss. That is the first
+    /// message for which the sender had finished joining and the member was in `audience`.
     first_owed: BTreeMap<Pid, u64>,
 }
 
@@ -47,9 +47,11 @@ struct Message {
     sent: Duration,
     payload: Bytes,
     claim: Option<Claim>,
-    /// The receivers that have the message. If the sender asked for confirmation of processing, a
-    /// receiver is added only once its application has processed the message. For an unconfirmed
-    /// message, the set stays empty except in an overlay.
+    /// The receivers that have the message. They are recorded only for confirmed messages, and for
+    /// messages in an overlay.
+    ///
+    /// If the sender asked for confirmation of processing, a receiver is added only once its
+    /// application has processed the message.
     holders: Pids,
     is_met: bool,
 }
@@ -121,7 +123,8 @@ impl BroadcastOracle {
             message.holders.insert(receiver);
         }
         // A message must not reach a node that started long after the sender stopped. Nodes gossip
-        // a message for half of `forget_after`, and pauses and stalls extend that time.
+        // a message for half of `forget_after`, and this check allows twice that time. Faults can
+        // delay the expiry, so their total duration (`excused`) is added.
         let config = &cluster.scenario.config;
         let expiry = config.gossip_interval * config.limits.forget_after.into() + cluster.excused;
         let ended = cluster.processes[sender].stopped_at;
@@ -280,9 +283,11 @@ impl BroadcastOracle {
         Ok(())
     }
 
-    /// Whether the sender has got a message through to all members. Normally, this must be its last
-    /// message, and enough members must have acknowledged it. An overlay has no acknowledgements,
-    /// so there any message sent at or after `since` will do.
+    /// Whether the sender has got a message through to all members.
+    ///
+    /// With full member lists, this must be the sender's last message, and its confirmation must
+    /// have succeeded. An overlay has no confirmations, so there any message sent at or after
+    /// `since` will do.
     pub(crate) fn has_reached_all(
         &self,
         cluster: &Cluster<'_>,
@@ -343,9 +348,11 @@ pub(crate) fn check_wait(
     Ok(())
 }
 
-/// Checks a sender's warning that a path loses large datagrams. A false warning is harmful, because
-/// the sender then drops its data in flight. Every simulated path carries `max_datagram` bytes, so
-/// only an outage excuses the warning.
+/// Checks a sender's warning that the network drops its large datagrams (an MTU black hole).
+///
+/// Every simulated link carries `max_datagram` bytes, so the warning is acceptable only during or
+/// soon after an outage. A false warning is harmful, because the sender then drops its data in
+/// flight.
 pub(crate) fn check_black_hole(cluster: &Cluster<'_>, sender: Pid) -> Verdict {
     let name = &cluster.processes[sender].name;
     ensure!(

@@ -1,4 +1,5 @@
-//! Checks that all replicas of the map become equal after the last fault, and that a repair is cheap.
+//! The stress test's checks that all replicas of the map become equal after the last fault. They
+//! also bound the traffic that anti-entropy needs to repair a difference.
 
 use super::history::{PLAIN, ephemeral_key, identify};
 use super::map::MapOracle;
@@ -37,9 +38,11 @@ pub(crate) fn obstacle(cluster: &Cluster<'_>, map: &MapOracle) -> Option<String>
 /// Describes the mismatch if `node` is wrong about the ephemeral entry of `owner`. An ephemeral
 /// entry is a map entry that expires once its writer is gone.
 ///
-/// The node must show the entry of the running process, never one from before the owner's restart.
-/// It may show no entry if clocks are skewed, because an old entry with a later timestamp hides the
-/// new one until it expires.
+/// The node must show the entry of the running process, never an entry from before the owner's
+/// restart.
+///
+/// If clocks are skewed, the node may also show no entry. The entry from before the restart can
+/// then have the later timestamp, and so hide the new entry.
 fn wrong_ephemeral_entry(cluster: &Cluster<'_>, node: usize, owner: Pid) -> Option<String> {
     let (reader, owner) = (&cluster.processes[cluster.running(node)?], &cluster.processes[owner]);
     let shown = reader.endpoint.map_get(&ephemeral_key(owner.node)).map(|item| item.value());
@@ -54,7 +57,8 @@ fn wrong_ephemeral_entry(cluster: &Cluster<'_>, node: usize, owner: Pid) -> Opti
         .then(|| format!("{} is wrong about the ephemeral entry of {}", reader.name, owner.name))
 }
 
-/// Checks that applying all changes from a process's watch reproduces its replica.
+/// Checks a process's *watch*, the stream of map changes that its application receives. Applying
+/// all these changes must reproduce the process's replica.
 pub(crate) fn check_watch(cluster: &Cluster<'_>, map: &MapOracle, pid: Pid) -> Verdict {
     let process = &cluster.processes[pid];
     let listed = process.endpoint.map_list(PLAIN, "").map(|item| identify(&item)).collect();

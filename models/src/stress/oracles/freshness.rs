@@ -1,7 +1,8 @@
-//! Checks that a node which is cut off marks its answers as stale, and that no node still marks
-//! them once the cluster has recovered from the faults.
+//! The stress test's checks of staleness reports. A node's *answers* are what the application reads
+//! from its member list and map.
 //!
-//! The *answers* are what the application reads from the node's member list and map.
+//! A node that is cut off must mark its answers as stale. Once the cluster has recovered from the
+//! faults, no node may mark them as stale.
 
 use std::time::Duration;
 
@@ -39,7 +40,8 @@ impl FreshnessOracle {
         let Process { name, endpoint, clock, paused_until, .. } = &cluster.processes[pid];
         let limit = (cluster.scenario.config.probe_interval() * SILENCE).max(SHORTEST_SILENCE);
         let since = self.heard[pid].max(clock.started).max(*paused_until);
-        // A failed member that has really stopped may have been replaced, and then no longer counts.
+        // Whether the process should expect to hear from this member. A member listed as failed
+        // counts only if it is in fact still running. Otherwise a new process may have replaced it.
         let is_missed = |member: &Member| match member.state() {
             MemberState::Left => false,
             MemberState::Failed => {

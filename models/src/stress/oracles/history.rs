@@ -1,4 +1,5 @@
-//! The record of every write to the map, and the form of the keys and values that the workload writes.
+//! The stress test's record of every write to the replicated map, against which replicas are
+//! checked. This module also defines the format of the test's keys and values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,8 @@ use crate::stress::sim::workload::NOISE;
 /// The index of a write among all writes of a run. Each value begins with its version.
 pub(crate) type Version = usize;
 
-/// The prefix of the keys that are not ephemeral.
+/// The prefix of ordinary keys. Ephemeral entries, which expire once their writer is gone, have
+/// another prefix.
 pub(crate) const PLAIN: &str = "key/";
 
 #[derive(Default)]
@@ -30,7 +32,7 @@ pub(super) struct Written {
     pub(super) length: Option<usize>,
     /// The timestamp and the write id that the writer assigned. The greater rank wins.
     pub(super) rank: (u64, Dot),
-    /// The version of the key that the writer showed before this write.
+    /// The version that the writer's replica had for this key just before the write.
     pub(super) replaces: Option<Version>,
 }
 
@@ -52,7 +54,7 @@ pub(crate) fn ephemeral_key(node: usize) -> String {
     format!("service/{node}")
 }
 
-/// The value of a write: its version, followed by noise.
+/// The value of a write: its version, followed by random filler bytes.
 pub(crate) fn value(version: Version, length: usize) -> Bytes {
     let noise = &NOISE[version % 1024..][..length.saturating_sub(4)];
     [&(version as u32).to_le_bytes(), noise].concat().into()
@@ -82,10 +84,12 @@ impl History {
         self.writes.push(write);
     }
 
-    /// Whether a replica that shows `shown` has this write, or a later write of the same key.
+    /// Whether a replica with the contents `shown` has this write, or a later write of the same
+    /// key.
     ///
-    /// The tombstone of a delete may have been purged. So if the key was deleted by this write or a
-    /// later one, the replica may show any version except the one that this write replaced.
+    /// Deletes need a weaker test, because a replica may have purged their tombstones. Suppose that
+    /// this write or a later write deleted the key. The replica then passes unless it still shows
+    /// the version that this write replaced.
     pub(super) fn is_covered(&self, version: Version, shown: &Shown) -> bool {
         let Written { key, rank, replaces, .. } = self.writes[version];
         let value = shown.values.get(&key).copied();

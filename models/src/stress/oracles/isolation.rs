@@ -1,8 +1,9 @@
-//! Checks that one degraded member does not delay a steady load between the healthy members.
+//! The stress test's check that one crashed, paused or badly connected (*degraded*) member does not
+//! delay the traffic between the healthy members.
 //!
-//! A delay counts from the time at which the application wants to send, so it includes
-//! backpressure. The load is the scenario's only traffic, so a round's number identifies its
-//! publication, write and query.
+//! One node publishes, writes and queries in periodic *rounds*. There is no other traffic, so the
+//! round number identifies each operation. A delay is measured from the time at which the
+//! application wants to send, so it includes backpressure.
 
 use std::time::Duration;
 
@@ -24,8 +25,8 @@ pub(crate) const MAX_RELAYED_DELAY: Duration = Duration::from_secs(10);
 /// Values of at least this many bytes, written in every round, count as bulk writes.
 const BULK: usize = 1000;
 
-/// Checks that the healthy members have received all traffic whose maximum delay expires in the
-/// `current` round.
+/// Checks the operations whose deadlines fall in the `current` round. Each must have reached all
+/// healthy members. `by` is the sending process.
 pub(crate) fn check_delays(
     cluster: &Cluster<'_>,
     oracles: &Oracles,

@@ -28,7 +28,7 @@ fn check_broadcast(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
 fn check_tombstones(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
     let process = &cluster.processes[pid];
     let (name, tombstones) = (&process.name, process.endpoint.map_status().tombstones);
-    // The limit is in bytes. This check counts 160 bytes per tombstone.
+    // The limit is in bytes, and the map charges an overhead of 160 bytes for each entry.
     ensure!(
         160 * tombstones <= cluster.scenario.config.limits.tombstones,
         Deletion,

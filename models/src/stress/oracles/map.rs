@@ -275,8 +275,8 @@ impl MapOracle {
         Ok(())
     }
 
-    /// The writes that all running members have. Returns an empty list after a recent fault, or if
-    /// no fully joined member is synchronised.
+    /// The writes that all running members have. Returns an empty list after a recent fault. The
+    /// list is also empty if no member has both finished joining and synchronised its replica.
     fn common_writes(&self, cluster: &Cluster<'_>) -> Vec<Version> {
         let vouches = |pid| {
             cluster.audiences.is_established(pid)

@@ -1,5 +1,5 @@
-//! Checks the member lists against the processes that really run, and the membership events against
-//! the lists.
+//! The stress test's checks of membership. A node's member list must match the processes that
+//! really run. The node's membership events must match its member list.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +20,8 @@ pub(crate) const LONE_DETECTION: u32 = 60;
 
 #[derive(Default)]
 pub(crate) struct MembershipOracle {
-    /// For each process, the members that its events have named, and whether each is live according
-    /// to those events.
+    /// For each process, the member list as reconstructed from its events. The flag says whether
+    /// the member is live.
     reported: Vec<BTreeMap<SocketPeer, bool>>,
 }
 
@@ -90,9 +90,11 @@ impl MembershipOracle {
     }
 }
 
-/// Checks that a node has detected all crashes in time, unless there was a recent network fault.
-/// This is called periodically, but checks only once: just after the time limit, counted from the
-/// latest start or stop of a member.
+/// Checks that a node has detected all crashes in time. The time limit is counted from the latest
+/// start or stop of a member.
+///
+/// This function is called periodically, but checks only in the first call after the limit. It
+/// skips the check after a recent network fault.
 pub(crate) fn check_detection(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
     let (audiences, since) = (&cluster.audiences, cluster.last_churn);
     if cluster.scenario.config.overlay.is_some()
@@ -106,7 +108,8 @@ pub(crate) fn check_detection(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
         !cluster.members().any(|it| it != pid && audiences.is_established(it) && has_survived(it));
     let limit = cluster.scenario.config.probe_interval()
         * if is_alone { LONE_DETECTION } else { DETECTION };
-    // A node whose seeds have crashed gets its list only when a survivor finds it.
+    // If the node finished joining later, count the limit from its join. A node whose seed nodes
+    // have crashed gets a member list only when a surviving member contacts it.
     let start = cluster.processes[pid].joined.map_or(since, |at| at.max(since));
     if !(limit..limit + AUDIT_INTERVAL).contains(&(cluster.now - start)) {
         return Ok(());

@@ -1,6 +1,8 @@
-//! Checks the guarantees of overlay mode, where nodes have partial views instead of a member list.
-//! The views must form a connected graph, and the estimates of the cluster size and of an aggregate
-//! must be correct.
+//! The stress test's checks of overlay mode, in which each node knows only a few neighbours (its
+//! *view*) instead of all members.
+//!
+//! The views must form a connected graph. Each node must also correctly estimate the cluster size,
+//! and the *aggregate*: the mean, minimum and maximum of the values that the nodes contribute.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +45,8 @@ impl OverlayOracle {
         Ok(())
     }
 
-    /// Says why the overlay has not recovered: its views are not connected, or a sampling has no result.
+    /// Says why the overlay has not recovered: its views are not connected, or a call of
+    /// `sample_size` has no result yet.
     pub(crate) fn obstacle(&self, cluster: &Cluster<'_>) -> Option<String> {
         cluster.scenario.config.overlay?;
         let views = Vec::from_iter(cluster.members().filter_map(|pid| cluster.listed_by(pid).ok()));
@@ -69,7 +72,8 @@ pub(crate) fn value(node: usize) -> f64 {
     node as f64
 }
 
-/// Whether a process has the true aggregate, and an interval that contains the true size.
+/// Whether a process's estimates are correct. Its aggregate must match the nodes' values, and its
+/// confidence interval for the cluster size must contain the true size.
 pub(crate) fn has_true_estimate(cluster: &Cluster<'_>, pid: Pid) -> bool {
     let (endpoint, nodes) = (&cluster.processes[pid].endpoint, cluster.scenario.nodes);
     let (least, greatest) = (value(0), value(nodes - 1));

@@ -1,4 +1,4 @@
-//! Checks the shard owners that the nodes compute against their member lists.
+//! The stress test's check that nodes assign shards to owners consistently.
 //!
 //! A *participant* is a member that offers to own shards, which it announces in a tag. Each node
 //! computes the owners from the participants in its own member list.
@@ -14,7 +14,8 @@ use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::Pid;
 use crate::stress::violation::{Verdict, ensure};
 
-/// The placement tag of each participant, by name. Neither a restart nor a suspicion changes this list.
+/// Maps each participant's name to its placement tag. The list holds no process ids or member
+/// states, so it stays the same when a participant restarts or is suspected.
 type List = BTreeMap<String, String>;
 
 #[derive(Default)]
@@ -25,8 +26,8 @@ pub(crate) struct OwnerOracle {
 
 impl OwnerOracle {
     /// Checks that shards move only when necessary, by comparing `owners` with the results for all
-    /// earlier participant lists. A shard may move from A to B only if the entry of A or of B has
-    /// changed.
+    /// earlier participant lists. A shard may move only if its old or its new owner has joined,
+    /// left or changed its tag.
     pub(crate) fn check_owners(
         &mut self,
         cluster: &Cluster<'_>,

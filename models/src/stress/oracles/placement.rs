@@ -48,14 +48,15 @@ pub(crate) struct PlacementOracle {
     is_excused: bool,
     /// Whether any node has declared a member failed.
     has_failure: bool,
-    /// The shards that a process has stopped as their last holder, and that have not started since.
+    /// The shards that a leaving process has stopped while no other member would take them, each
+    /// with that process. An entry is removed when its shard starts again.
     abandoned: BTreeMap<Shard, Pid>,
 }
 
 #[derive(Default)]
 struct Call {
-    /// Where the call's effect is: its shard, and the process that last had the call in that
-    /// shard's state. `None` if the call has not run.
+    /// The shard on which the call ran, and the last process whose state of that shard contained
+    /// the call. `None` if the call has not run.
     ran: Option<(Shard, Pid)>,
     result: Option<Result<(), CallError>>,
     /// Whether the call's effect may be lost, because its holder stopped without handing over its
@@ -90,8 +91,10 @@ impl PlacementOracle {
     }
 
     /// Records that a process stops serving. Unless the process has drained, the states of its
-    /// shards are lost. A state that it has just received may be lost too, if it was still waiting
-    /// for an earlier job of that shard to finish.
+    /// shards are lost.
+    ///
+    /// Any shard with an unfinished job at this process may lose its state too. The process may
+    /// have just received that state, and have queued it behind the job.
     pub(crate) fn on_end(&mut self, cluster: &Cluster<'_>, pid: Pid, has_drained: bool) {
         if !*self.ended.entry(pid).or_insert(has_drained) {
             for call in &mut self.calls {
@@ -263,8 +266,8 @@ impl PlacementOracle {
         Ok(())
     }
 
-    /// Checks a process that has just left. It must have stopped all its shards. If it could reach a
-    /// taker, it must also have handed them over.
+    /// Checks a process that has just left. It must have stopped all its shards. If it could reach
+    /// a member that accepts shards, it must also have handed them over.
     pub(crate) fn check_departure(&self, cluster: &Cluster<'_>, pid: Pid) -> Verdict {
         if self.ended.contains_key(&pid) {
             return Ok(());
@@ -339,9 +342,11 @@ impl PlacementOracle {
     }
 }
 
-/// A running member that takes shards, and whose weight has reached the process. `None` if the
-/// faults so far may have left no route between two members. One blocked link leaves a route if a
-/// third member runs.
+/// Finds a running member to which `pid` could hand over its shards. The member must have a nonzero
+/// weight (share of the shards), and `pid` must know that.
+///
+/// Returns `None` if the network faults so far may have made such a member unreachable. A single
+/// blocked link does not have that effect, provided that a third member can relay.
 fn reachable_taker(cluster: &Cluster<'_>, pid: Pid) -> Option<Pid> {
     let mut blocked_links = 0;
     for step in cluster.scenario.steps.iter().filter(|it| it.at <= cluster.now) {

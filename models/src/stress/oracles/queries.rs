@@ -183,8 +183,8 @@ impl QueryOracle {
         Ok(())
     }
 
-    /// Checks that a query ends within its timeout. Once it has ended, it must have yielded a reply
-    /// for each member in `owed` that is still running.
+    /// Checks that a query ends within its timeout. By its end, the query must have yielded a reply
+    /// for each running member in `Asked::owed`.
     pub(crate) fn check_end(
         &mut self,
         cluster: &Cluster<'_>,

@@ -1,4 +1,5 @@
-//! Checks that a completed key rotation has reached every node.
+//! The stress test's check of key rotation. Once a node reports that it has replaced the cluster's
+//! encryption key, every node must have stored the new key.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use crate::stress::violation::{Verdict, ensure};
 
 #[derive(Default)]
 pub(crate) struct RotationOracle {
-    /// Each node, paired with each key that it has ever stored.
+    /// Contains `(node, key)` if the node has ever stored that key.
     keys: BTreeSet<(usize, KeyId)>,
 }
 

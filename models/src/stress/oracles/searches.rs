@@ -166,9 +166,11 @@ impl SearchOracle {
         Ok(())
     }
 
-    /// Whether all messages of this search must have arrived. A fault, a NAT, a slow application or
-    /// a limit could each have dropped one. So could a process that has stopped. That includes
-    /// clients, which also forward searches in an overlay.
+    /// Whether all messages of this search must have arrived.
+    ///
+    /// A message can be lost to a network fault, a NAT, a slow application or a limit. It can also
+    /// be lost if a process on its way has stopped. That process may be a client, since clients
+    /// forward searches too when nodes have only partial views.
     fn is_lossless(
         &self,
         cluster: &Cluster<'_>,

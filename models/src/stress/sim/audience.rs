@@ -46,8 +46,8 @@ pub(crate) struct Audiences {
     /// Whether a second cluster may have been founded. Its nodes would not know the established
     /// members.
     pub(crate) is_split: bool,
-    /// The only seed, if it has just restarted and the established members are certain to find it.
-    /// `None` otherwise.
+    /// The cluster's only seed, just after its restart. It is set only if the established members
+    /// are certain to find that seed.
     founder: Option<Pid>,
 }
 
@@ -65,8 +65,10 @@ impl Audiences {
     }
 
     /// Whether enough members are still running to find restarted seeds in time. `nodes` is the
-    /// cluster size. A single survivor is not enough: when nobody answers it, it assumes that it is
-    /// at fault itself, and probes less often.
+    /// cluster size.
+    ///
+    /// A single survivor is not enough. A node that gets no answers at all suspects its own
+    /// network, and therefore probes less often.
     pub(crate) fn has_survivors(&self, nodes: usize) -> bool {
         self.established.len() >= nodes.div_ceil(4).max(2)
     }
@@ -141,7 +143,8 @@ impl Audiences {
         self.disturbed_until = self.disturbed_until.max(now);
     }
 
-    /// Records that a member crashes or begins to leave. Joining members may have depended on it.
+    /// Records that a member crashes or begins to leave. This disturbs all joins in progress, since
+    /// a joining node may have depended on that member.
     pub(crate) fn stop(&mut self, now: Duration, process: Pid) {
         self.established.remove(&process);
         self.joining.remove(&process);

@@ -48,10 +48,11 @@ pub(crate) struct Cluster<'a> {
     pub(crate) unreachable_until: Duration,
     /// When a NAT last dropped a datagram.
     pub(crate) last_nat_drop: Option<Duration>,
-    /// The total length of the faults so far.
+    /// The total duration of the faults so far. Oracles add it to time limits that a fault can
+    /// prolong.
     pub(crate) excused: Duration,
-    /// Whether a node may lack the current encryption key. This happens if a key rotation skips the
-    /// node, because it was unknown or had been removed with `forget`.
+    /// Whether a node may lack the current encryption key. A key rotation skips any node that its
+    /// coordinator does not know of, or that an operator has removed with `forget`.
     pub(crate) may_lock_out: bool,
 }
 
@@ -135,8 +136,8 @@ impl<'a> Cluster<'a> {
         live.map(|member| self.pid(member.id())).collect()
     }
 
-    /// Whether a member may have been unreachable at `time` or later. An outage is taken to last
-    /// until `settling` after the end of its fault.
+    /// Whether a member may have been unreachable at `time` or later. Member lists need time to
+    /// recover, so an outage includes the `settling` time after the end of its fault.
     pub(crate) fn had_outage_since(&self, time: Duration) -> bool {
         !self.unreachable_until.is_zero() && time < self.unreachable_until + self.settling
     }

@@ -74,7 +74,8 @@ pub(super) fn begin_commit(cluster: &mut Cluster<'_>, pid: Pid, shown: &Shown) {
     }
 }
 
-/// Ends the commit of a process, if it is due. A commit that fails may reach the disk nevertheless.
+/// Finishes the commit of a process if its time is up. A commit that is reported as failed may
+/// still have reached the disk.
 pub(super) fn finish_commit(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) {
     let process = &mut cluster.processes[pid];
     let disk = &mut cluster.nodes[process.node].disk;
@@ -101,7 +102,8 @@ pub(super) fn interrupt_commit(cluster: &mut Cluster<'_>, node: usize) {
     }
 }
 
-/// Reads the disk of a starting node. If the node refuses a damaged disk, an operator empties it.
+/// Reads the disk of a starting node. If the node refuses a damaged disk, the simulation empties
+/// the disk, as an operator would.
 pub(super) fn mount(cluster: &mut Cluster<'_>, node: usize) -> Result<Option<Snapshot>, Failure> {
     if cluster.scenario.disk.is_none() {
         return Ok(None);

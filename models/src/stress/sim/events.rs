@@ -1,5 +1,5 @@
-//! Polls the events of a node, and passes each to the oracle that checks it, or to the simulated
-//! application (the workload).
+//! Dispatches the events of a node in the stress test. Each event goes to the *oracle* that checks
+//! it against what really happened, or to the simulated application (the *workload*).
 
 use rumormill_core::cluster::hosting::Problem;
 use rumormill_core::cluster::{Event, Warning};
@@ -66,7 +66,8 @@ pub(super) fn handle(
             Event::Warning(Warning::Protocol { problem: Problem::Contact(_), .. })
                 if monitor.is_some_and(|it| it.allows_contacts()) => {}
             Event::Warning(Warning::Protocol { problem, .. }) => {
-                // A fault can cause these problems. All others are bugs of the protocol.
+                // An injected fault can cause these three problems. Any other problem is a bug in
+                // the user's protocol.
                 let is_excused = matches!(
                     problem,
                     Problem::OverQuota | Problem::Unflushed | Problem::StoreFailed(_)

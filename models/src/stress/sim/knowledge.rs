@@ -26,8 +26,8 @@ const STORING: u32 = 2;
 pub(crate) struct Knowledge {
     /// The processes that were running the last time that all nodes knew each other.
     whole: Pids,
-    /// Since when the running processes have all known each other. `None` if they do not, or if
-    /// they are already recorded in `whole`.
+    /// The time since which all running processes have known each other. `None` if some do not know
+    /// each other yet. Also `None` once these processes are recorded in `whole`.
     whole_since: Option<Duration>,
     informed: Pids,
     /// Whether the member lists are still on all disks. It is set together with `whole`, and

@@ -33,7 +33,8 @@ pub(super) const BEGINNING: u64 = 1_767_225_600_000;
 
 impl ClusterSim<'_> {
     /// Starts a node unless it is running. A process that is still leaving is killed first, as a
-    /// service manager would do. With `moves`, a node that is no seed restarts on a new port.
+    /// service manager would do. With `moves`, the node restarts on a new port, unless it is a
+    /// seed.
     pub(super) fn start_node(&mut self, node: usize, moves: bool) -> Verdict {
         let incarnations = &self.cluster.nodes[node].incarnations;
         let (count, previous) = (incarnations.len(), incarnations.last().copied());
@@ -101,10 +102,10 @@ impl ClusterSim<'_> {
         }
         self.oracles.map.check_restored(&self.cluster, pid)?;
 
-        // A starting seed may fail to find the existing cluster, and form a second one. This is
-        // ruled out only if there was no recent network fault, and the seed has a contact. The
-        // contact is either another seed in the cluster (`has_cluster`), or enough running members
-        // that look for this seed (`is_sought`).
+        // A starting seed may fail to find the existing cluster, and form a second one. To rule
+        // that out, there must have been no recent network fault. In addition, either another seed
+        // must be in the cluster (`has_cluster`), or enough running members must be looking for
+        // this seed (`is_sought`).
         let has_cluster = (0..self.cluster.scenario.seeds)
             .filter_map(|it| self.cluster.running(it))
             .any(|it| self.cluster.audiences.is_established(it));
@@ -165,8 +166,9 @@ impl ClusterSim<'_> {
     }
 
     /// Whether a process in a chained scenario may have formed a second cluster during an outage.
-    /// Node `i` joins through `i - 1`, which joins through `i - 2`. If neither of these two has
-    /// ever joined, they look like the seeds of a new cluster.
+    ///
+    /// Node `i` joins through `i - 1`, which joins through `i - 2`. If neither predecessor has ever
+    /// joined, node `i` can mistake them for the seeds of a new cluster.
     fn is_in_cut_chain(&self, pid: Pid) -> bool {
         let before = &self.cluster.nodes[..self.cluster.processes[pid].node];
         let [_, .., seed_of_seed, seed] = before else { return false };

@@ -1,4 +1,5 @@
-//! The simulated network, which decides from the active faults whether and when a datagram arrives.
+//! The stress test's simulated network. It applies the active faults to each datagram, to decide
+//! whether and when the datagram arrives.
 
 use std::mem;
 use std::time::Duration;

@@ -1,5 +1,7 @@
-//! A process: one run of a node or a client, from start to stop. It has an endpoint, a clock, and
-//! the state of its application.
+//! A simulated process in the stress test: one run of a node or a client, from start to stop. It
+//! has an endpoint, a clock, and the state of its application.
+//!
+//! A *client* uses the cluster without becoming a member.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -81,9 +83,10 @@ pub(crate) struct Clock {
     pub(crate) speed: u32,
 }
 
-/// A NAT router in front of a process. `open` holds the addresses to which the process has sent.
-/// Only they can reach the process at its `public` address. A member can also be reached by anyone
-/// at its advertised address, as with port forwarding.
+/// A NAT router in front of a process. It accepts datagrams at its `public` address only from the
+/// addresses in `open`, to which the process has sent before.
+///
+/// A member also has a forwarded port, so anyone can reach it at its advertised address.
 pub(crate) struct Nat {
     pub(crate) public: SocketAddr,
     pub(crate) open: BTreeSet<SocketAddr>,

@@ -56,7 +56,8 @@ impl ClusterSim<'_> {
             process.topics.resume(self.cluster.now);
         }
         let config = &self.cluster.scenario.config;
-        // If a node can track only few senders, allow extra time for old senders to expire.
+        // A node tracks at most `limits.origins` senders. If the run may have filled that table,
+        // allow extra time for its old entries to expire.
         let is_tiny = usize::from(config.limits.origins) < self.cluster.processes.len() * 5 / 4 + 1;
         let expiry =
             config.gossip_interval * u32::from(is_tiny) * config.limits.forget_after.into();
@@ -133,8 +134,8 @@ impl ClusterSim<'_> {
         }
     }
 
-    /// Waits until each member of an overlay has had a correct estimate. It must cover both the
-    /// cluster size and the aggregate of the members' values.
+    /// Waits until each member of an overlay has had a correct estimate of the cluster size, and of
+    /// the mean, minimum and maximum of the members' values.
     fn await_estimates(&mut self) -> Verdict {
         let (config, mut waiting) =
             (&self.cluster.scenario.config, Vec::from_iter(self.cluster.members()));
@@ -241,8 +242,11 @@ impl ClusterSim<'_> {
     }
 
     /// Waits until the writer (node 0) has noticed the crash, so that only the crashed node misses
-    /// the next write. If the batch limit is tiny, even one short write is relayed through other
-    /// members. A crashed relay would make further members miss it.
+    /// the next write.
+    ///
+    /// This is needed if the batch limit is tiny, because even one short write is then relayed
+    /// through other members. If the writer chose the crashed node as a relay, the members behind
+    /// that relay would miss the write too.
     fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
         let (id, end) = (self.cluster.processes[crashed].id(), self.cluster.now + limit);
         let config = &self.cluster.scenario.config;

@@ -1,4 +1,5 @@
-//! Carries out the steps of a scenario.
+//! Executes the steps of a stress scenario. Each step injects a fault, starts or stops a node, or
+//! gives work to a node's simulated application.
 
 use std::time::Duration;
 
@@ -74,8 +75,9 @@ impl ClusterSim<'_> {
             }
             (Action::Collect, Some(pid)) => {
                 queries::collect(cluster, &mut oracles.queries, pid)?;
-                // The result may be ready at once, and the oracle compares its age with the current
-                // time. So handle events now: a paused process would handle them too late.
+                // The statistics may be ready at once, and their reported age is checked against
+                // the current time. Handle the events now, since a paused process would otherwise
+                // handle them only after its pause, and fail that check.
                 events::handle(cluster, oracles, self.monitor.as_ref(), pid)?;
             }
             (Action::Search(search), Some(pid)) => {
@@ -146,7 +148,8 @@ impl ClusterSim<'_> {
         self.cluster.wake(pid, self.cluster.now);
     }
 
-    /// Records that a key rotation may complete without a node that is unknown or forgotten.
+    /// Records that a node may be locked out of an encrypted cluster. A key rotation skips unknown
+    /// and forgotten nodes, which then lack the new key.
     fn excuse_lock_out(&mut self) {
         if self.cluster.scenario.is_encrypted {
             self.cluster.may_lock_out = true;

@@ -3,9 +3,9 @@
 //! Initially one of `N` nodes knows a message. In every round, each informed node sends it to `f`
 //! others. After `T` rounds, `x` nodes are uninformed and `y` are informed.
 //!
-//! Our copy of the article lacks its displayed formulas. They are reconstructed from the
-//! surrounding text (`β = f/N`, the constant `C`, the half-life), which determines each of them
-//! uniquely.
+//! Our copy of the article lacks its displayed formulas, so they are reconstructed from the
+//! surrounding text. That text determines each formula uniquely. The quotations below are from the
+//! article, which calls uninformed nodes "uninfected".
 
 /// "On average, each round results in a decrease in the number of uninfected nodes by `(f/N) x y`."
 #[must_use]

@@ -1,8 +1,9 @@
-//! Suites for the literal transcriptions of the paper's algorithms, one file per algorithm. Some of
-//! their properties are expected to fail.
+//! Model-checking suites for the literal transcriptions of the algorithms in "The Art of
+//! Programming Gossip-based Systems", one file per algorithm. Some of their properties are expected
+//! to fail.
 //!
-//! The descriptions and claims of these suites are also stored in the traces in
-//! `docs/appendix/as-printed`.
+//! The saved traces in `docs/appendix/as-printed` repeat the descriptions of these suites and of
+//! their properties.
 
 mod broadcast;
 mod neighbors;
@@ -44,8 +45,8 @@ impl<X: Protocol<ModelPeer>> Application<X> for Listener {
     }
 }
 
-/// A view capacity large enough never to be reached, because the paper's listings do not limit
-/// views.
+/// The capacity of a *view*, a node's list of neighbours. The paper's listings do not limit views,
+/// so this is large enough never to be reached.
 const VIEW_CAPACITY: u32 = 16;
 
 /// A peer that is in views, but does not exist.

@@ -1,4 +1,5 @@
-//! The seeded bugs: small mistakes that a competent author could make.
+//! The list of *seeded bugs*: small, plausible mistakes that are deliberately inserted into copies
+//! of the protocols. The model-checking suites must detect each of them (mutation testing).
 //!
 //! A new protocol adds a file to `list/`, and its entry to `BY_PROTOCOL`.
 

@@ -80,8 +80,8 @@ impl Name<'_> {
         watch: &mut dyn FnMut(Progress),
     ) -> Result<Report, SuiteError> {
         let explored = Explored::of(model, limits, watch)?;
-        // The model counts faults whenever it is run, including in the checks below. Create the
-        // report first, so that its counts cover only the exploration.
+        // The model's fault counters grow whenever the model is run, and the checks below run it
+        // again. Create the report first, so that its counts cover only the exploration.
         let mut report = self.report(model, &explored);
         report.properties = self.property_reports(model, &explored.exploration)?;
         report.second_opinions = second_opinions(model, &explored.exploration, watch);

@@ -1,5 +1,7 @@
-//! Uses the model checker stateright to cross-check a suite's `surely` (liveness) properties, with
-//! and without their seeded bugs.
+//! Cross-checks a suite's liveness properties with the independent model checker stateright.
+//!
+//! This covers the `surely` properties, which must come true in every run. Each is checked on the
+//! correct protocol, and on its copies with deliberate (*seeded*) bugs.
 
 use std::time::Instant;
 
@@ -40,8 +42,9 @@ pub(crate) fn cross_check(
 fn catches(seeded: &SeededBug) -> Result<bool, SuiteError> {
     bugs::with(seeded.bug, || {
         let model = (seeded.case)(Some(seeded.claim))?;
-        // The bug is selected only on this thread, and stateright searches on another. Exploring
-        // first memoises every step of the handlers, so that stateright sees them with the bug.
+        // The bug is enabled only on this thread, but stateright searches on another thread. The
+        // model caches the result of every handler call. Exploring it here first fills that cache
+        // with the buggy results, which stateright then reads.
         model.explore(Limits::default(), &mut |_| {})?;
         Ok(check_surely(&model, 0).verdicts == [(seeded.claim, false)])
     })

@@ -76,7 +76,8 @@ fn is_over<X: Spreads>(at: &At<'_, X>) -> bool {
     spread && at.in_flight().next().is_none() && !at.alive().any(is_hot)
 }
 
-/// A state in which no node spreads the rumor any more, and not all live nodes know it.
+/// The rumor can die out: in some run, all nodes stop spreading it while a live node still lacks
+/// it.
 pub(crate) fn one_never_delivers<X: Spreads>() -> Claim<X> {
     Claim::new(ONE_NEVER, PropertyKind::Sometimes, |at| is_over(at) && !all_delivered(1, at))
 }
@@ -123,7 +124,7 @@ pub(crate) fn few_messages<X: Spreads>(most: u32) -> Claim<X> {
     })
 }
 
-/// Every request has been made and nothing is in flight.
+/// Every run reaches a state in which all requests have been made and no message is in flight.
 pub(crate) fn ends<X: Spreads>(requests: u32) -> Claim<X> {
     Claim::new(ENDS, PropertyKind::Surely, move |at| {
         at.all_asked(requests) && at.in_flight().next().is_none()

@@ -121,9 +121,8 @@ pub struct PropertyReport {
 pub struct Catch {
     /// The name of the bug.
     pub bug: &'static str,
-    /// The suite in which the bug is caught. This is the property's own suite, if that has a bug
-    /// for the property. Otherwise it is another suite with the same property, the nearest in the
-    /// list of all suites.
+    /// The suite in which the bug is caught. This is normally the property's own suite. If that
+    /// suite has no bug for the property, it is the nearest suite in the catalogue that has one.
     pub suite: String,
 }
 

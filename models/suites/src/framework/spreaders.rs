@@ -1,4 +1,5 @@
-//! A common interface of the protocols that spread rumors, and of their copies with seeded bugs.
+//! Traits that let one model-checking suite run on any of the protocols that spread rumors. The
+//! protocols' mutated copies in `crate::bugs` implement these traits too.
 
 use bytes::Bytes;
 use rumormill_core::protocols::fixed_size::FixedSize;

@@ -1,5 +1,7 @@
-//! Suites for adoption. A node whose view is full replaces one neighbour with a joining node, and
-//! hands the displaced neighbour to that newcomer.
+//! Model-checking suites for *adoption*, by which a newcomer joins an overlay.
+//!
+//! A node whose *view* (list of neighbours) is full replaces one neighbour with the newcomer. It
+//! sends the displaced neighbour to the newcomer, for the newcomer's own view.
 
 use rumormill_core::protocols::adoption::{Adoption, Message, Notice, Request, Settings};
 use rumormill_core::{Effect, Protocol, Ticks};
@@ -14,7 +16,7 @@ use crate::framework::case::Case;
 use crate::framework::recast;
 use crate::framework::views::with_views;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::adoption::Adoption<ModelPeer>;
 
 type Machine = Adoption<ModelPeer>;

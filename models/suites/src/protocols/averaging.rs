@@ -22,7 +22,7 @@ use crate::framework::case::Case;
 use crate::framework::recast;
 use crate::framework::views::with_views;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::averaging::Averaging<ModelPeer>;
 
 type Claim<X> = Property<X, ResultLog>;
@@ -162,8 +162,9 @@ impl<X: Protocol<ModelPeer>> Application<X> for ResultLog {
     }
 }
 
-/// Settings that also run one count of the cluster size, with a total mass of 8. The random ticket
-/// that elects the count's leader has two possible values. A result takes two periods.
+/// Settings that also run one count of the cluster size, with a total mass of 8. The nodes elect
+/// the count's leader by drawing random numbers (*tickets*), here from only two values. A result
+/// takes two periods.
 fn counting() -> Settings {
     Settings {
         period: Ticks(1),
@@ -205,8 +206,8 @@ fn setting<X: Protocol<ModelPeer>>(
 const PAIR: [&[u8]; 2] = [&[1], &[0]];
 const TRIANGLE: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
 
-/// A model with very short epochs. One node may get several epochs ahead of another, so it uses 16
-/// epoch numbers to avoid ambiguity when they wrap.
+/// A model with very short epochs, so that one node may get several epochs ahead of another. Epoch
+/// numbers wrap around, and the model uses 16 of them to keep their order unambiguous.
 fn rounds<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     let epochs = NonZeroU32::MIN.saturating_add(15);
     let settings = Settings { rounds: 1, epochs, ..counting() };

@@ -18,7 +18,7 @@ use crate::framework::properties::{
 };
 use crate::framework::spreaders::{Stacked, covering, pushing};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::broadcast::Broadcast<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {

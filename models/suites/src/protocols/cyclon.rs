@@ -21,7 +21,7 @@ use crate::framework::views::{
     all_full, connected, contains_exactly, is_within_bounds, none_dead, with_views,
 };
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::cyclon::Cyclon<ModelPeer>;
 
 type Machine = Cyclon<ModelPeer>;

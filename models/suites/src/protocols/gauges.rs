@@ -16,7 +16,7 @@ use crate::framework::recast;
 
 type Machine = Gauges<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::gauges::Gauges<ModelPeer>;
 
 const EXACT: &str = "statistics are exact for the members that they do not name as silent";

@@ -138,8 +138,8 @@ fn racing() -> Vec<Suite> {
     both.collect()
 }
 
-/// Suites in which two nodes reach each other only through the third, and change their routes at
-/// arbitrary times.
+/// Suites in which two nodes have no link to each other, so the third node must relay between them.
+/// The two nodes may switch between the direct and the relayed route at any time.
 fn relayed() -> Vec<Suite> {
     let world = Scenario { lists: THREE, cut: &[1, 2], in_flight: 1, ..PAIR };
     vec![
@@ -220,8 +220,8 @@ fn failing() -> Vec<Suite> {
 struct Scenario {
     /// The initial member list of each node. A node later learns of each `Unknown` entry.
     lists: &'static [&'static [Stage]],
-    /// The initial shards, as pairs of holder and state. A node's first entry is shard 0, its
-    /// second is shard 1, and so on.
+    /// The initial shards, as pairs of holder and state. Shards are numbered separately for each
+    /// holder: its first pair is shard 0, its second pair is shard 1, and so on.
     first: &'static [(u8, &'static str)],
     changes: &'static [Change],
     /// The two nodes that have no link to each other, if any.

@@ -133,7 +133,7 @@ fn secrets(process: ModelPeer) -> Symbolic {
     Symbolic { key: Key::Cluster, process, ephemerals: 0 }
 }
 
-/// A host with capacity for `peers` peers. It retransmits once.
+/// A node that has capacity for `peers` peers, and retransmits a handshake message once.
 fn host(me: ModelPeer, peers: usize) -> Real {
     let life = |process| Handshake::new(secrets(process), Limits { peers, timeout: 2 });
     let (noise, script, waiting, sealed, accepted, exchanges) = Default::default();

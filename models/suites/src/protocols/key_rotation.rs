@@ -20,7 +20,7 @@ use crate::framework::recast;
 
 type Machine = KeyRotation<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::key_rotation::KeyRotation<ModelPeer>;
 
 const ACCEPTED: &str = "every member accepts the active key of every other";
@@ -139,7 +139,8 @@ impl Operator {
             }
             Notice::Store(_) => {
                 let fails = me == ModelPeer(1) && self.ignored.contains(&host.stores);
-                // Further counting would only multiply the states.
+                // Stop counting after the last attempt that must fail. Higher counts would only add
+                // states to the model.
                 host.stores +=
                     u8::from(me == ModelPeer(1) && Some(&host.stores) <= self.ignored.last());
                 if !fails {

@@ -46,7 +46,7 @@ use properties::{
     RELEASED, ROOTED, SEPARATE, SUCCEEDED, TRUSTED, TWINS, properties,
 };
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::lifecycle::Lifecycle<Id>;
 
 type World<X> = Case<Host<X>, ()>;
@@ -268,7 +268,7 @@ fn lossy<X: Protocol<Id>>(hosts: &[Host<Machine>], claims: &[&str]) -> World<X> 
     world
 }
 
-/// Timers fire only while no message is in flight.
+/// Makes timers fire only while no message is in flight, which reduces the number of states.
 fn sequential<X: Protocol<Id>>(mut world: World<X>) -> World<X> {
     world.setting.scheduler = Scheduler::Prompt { in_flight: 1 };
     world
@@ -350,8 +350,8 @@ fn restart() -> World<Machine> {
     world
 }
 
-/// The node at address 0, which lists the member `b` at address 1 as failed. Address 1 is not one
-/// of its seeds.
+/// A node at address 0 that lists its only peer as failed. That peer is named `b`, has address 1,
+/// and is not a seed of the node.
 fn with_failed_member() -> Host<Machine> {
     survivor([member(0, &[]), member(1, &[0]).named("b")])
 }
@@ -420,8 +420,8 @@ fn displaced<X: Protocol<Id>>() -> World<X> {
     let [a, b, c] = [(1, "a"), (2, "b"), (3, "c")].map(named);
     let known = [&a, &b, &c].map(|it| (it.id, it.name.clone()));
     let mut survivor = survivor([member(0, &[]), a, b, c]);
-    // The property `DISPLACED` reads `remembered`. Setting it here does not affect the protocol,
-    // which reads it only at its start.
+    // Set `remembered` only for the property `DISPLACED` to read. The protocol is not affected,
+    // since it has already started, and reads this field only at its start.
     survivor.process.remembered = known.into();
     let [b, c] = [(1, "b"), (2, "c")].map(named).map(Process::restarted).map(Host::new);
     let mut world = sequential(world(&[survivor, b, c], &[DISPLACED]));

@@ -25,7 +25,7 @@ use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
 use properties::{At, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::map::Map<ModelPeer>;
 
 /// What a node has stored.
@@ -206,8 +206,9 @@ fn split<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case
 }
 
-/// Node 0 writes while node 1 copies its replica. Both nodes are marked as synchronised at the
-/// start. As a result, node 0 also pulls from node 1 after a timeout, although it is ahead.
+/// Node 0 writes while node 1 copies node 0's replica. Both nodes are marked as synchronised at the
+/// start. That makes node 0 pull from node 1 too after a timeout, even though node 0 has more
+/// writes.
 fn racing<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let mut case = case(&[origin(), Disk::blank()], &settings(), ALL);
     case.setting.first_requests = [0, 1].map(|it| (ModelPeer(it), Request::Synchronized)).into();
@@ -246,9 +247,10 @@ fn overflow() -> Case<Host<Machine>, ()> {
     case
 }
 
-/// Keys expire at node 0 only, so the replicas differ although they have seen the same writes. The
-/// correct protocol converges in fewer than 8 passes. The limit keeps the model finite with a
-/// seeded bug.
+/// Keys expire at node 0 only, so the replicas differ although they have seen the same writes.
+///
+/// A run stops after 8 passes, which is more than the correct protocol needs. Without this limit, a
+/// seeded bug could make the model infinite.
 fn expired<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let disk = origin().written(0xb, &[put("b")]);
     let mut case = case(&[disk.clone(), disk], &settings(), &[GONE, CONVERGED]);

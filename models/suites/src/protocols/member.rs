@@ -30,7 +30,7 @@ use crate::framework::spreaders::{covering, pushing};
 
 type Machine = Member<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::member::Member<ModelPeer>;
 
 type Claim<X> = Property<X, NoticeLog>;
@@ -120,12 +120,12 @@ impl Received {
         }
     }
 
-    /// Whether the node's search has found the responder, and has ended.
+    /// Whether the node's search has received the hit of `server`, and has ended.
     pub(super) fn has_found(&self) -> bool {
         self.found && self.over
     }
 
-    /// The size that broadcast should use.
+    /// The cluster size from which the broadcast layer should compute its fanout.
     pub(super) fn size(&self) -> u32 {
         self.size.unwrap_or(GUESS)
     }
@@ -261,8 +261,8 @@ pub(super) fn census(tickets: u32) -> census::Settings {
 /// The cluster size that nodes assume until they have an estimate.
 pub(super) const GUESS: u32 = 100;
 
-/// The constant c in the fanout `ln N + c`, in units of 1/64. With c = 2, the fanout is always at
-/// least two.
+/// The constant `c` in the broadcast fanout `ln N + c`, where `N` is the cluster size. The unit is
+/// 1/64, so `c` is 2 here, and the fanout is always at least two.
 pub(super) const MARGIN: i16 = 2 * 64;
 
 const NONE: &[u8] = &[];

@@ -25,7 +25,7 @@ use crate::framework::views::{all_full, is_within_bounds, none_dead};
 
 type Machine = Membership<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::membership::Membership<ModelPeer>;
 
 type Claim<X> = Property<X, Reporter>;

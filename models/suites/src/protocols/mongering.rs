@@ -1,4 +1,9 @@
-//! Suites for rumor mongering: periodic gossip that stops when the partners already know the rumor.
+//! Model-checking suites for rumor mongering: periodic gossip in which a node eventually stops
+//! spreading a rumor.
+//!
+//! With *feedback*, a node stops after `k` periods in a row in which its partners already knew the
+//! rumor. A *blind* node ignores what its partners knew. With a *coin* instead of a counter, a node
+//! stops with probability `1/k` each time.
 
 use std::num::NonZeroU16;
 
@@ -20,7 +25,7 @@ use crate::framework::properties::{
 };
 use crate::framework::spreaders::{PeriodicGossip, pushing};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -174,8 +179,9 @@ fn lossy<X: PeriodicGossip>() -> Case<X, Witness> {
     Case { setting, properties: vec![only_broadcast(asked), at_most_once(), rests, bounded(2)] }
 }
 
-/// A model in which all three nodes push in lockstep. With only two other nodes to inform, the
-/// origin has at most two useful periods, hence the 2 passed to `forgives`.
+/// A model in which all three nodes push in lockstep. `forgives` needs the maximum number of
+/// periods in which a node informs a new peer. That number is 2, since there are only two other
+/// nodes.
 fn at_once<X: PeriodicGossip>(k: u8) -> Case<X, Witness> {
     let mut setting = setting(3, &counting(k.into()), Scheduler::Lockstep);
     setting.application.counts_periods = true;

@@ -1,4 +1,7 @@
-//! Suites for neighbour management: alone, and with the random walks that find replacements.
+//! Model-checking suites for neighbour management, in which a node pings the peers in its *view*
+//! (list of neighbours), and replaces the silent ones.
+//!
+//! The protocol is checked alone, and together with the random walks that find the replacements.
 
 use std::num::NonZeroU16;
 
@@ -123,7 +126,8 @@ fn timed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     Case { setting, properties: vec![stays, mirrors()] }
 }
 
-/// Views have two slots, but the target degree is one.
+/// A model in which node 0 leaves. Each view has room for two neighbours, but a node must keep only
+/// one.
 fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let settings = Settings { watchers: 2, ..simple() };
     let nodes = with_views(&[&[1], &[2], &[0]], 2, &alone(&settings, vec![]));

@@ -3,6 +3,8 @@
 //! the sender sends a limited number of loss *probes*, and then gives up on the lost chunks.
 //!
 //! In all suites, node 0 sends and node 1 receives.
+//!
+//! Path MTU discovery lets a sender use *bundles*: large packets that carry several chunks.
 
 mod host;
 mod properties;
@@ -222,7 +224,7 @@ fn restart<X: Machine>() -> Case<X, ()> {
 }
 
 /// A model in which the sender never notices that the MTU has shrunk, and goes on sending bundles.
-/// Delivery thus does not depend on discovery.
+/// All data must still arrive, which shows that delivery does not rely on MTU discovery.
 fn shrinking<X: Machine>() -> Case<X, ()> {
     let settings = Settings { bundle: 60, probes: 2, ..SETTINGS };
     let later = [Send(Message, 2), Send(Frame, 3), Shrink];

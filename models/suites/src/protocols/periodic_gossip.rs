@@ -19,7 +19,7 @@ use crate::framework::properties::{
 };
 use crate::framework::spreaders::{PeriodicGossip, pushing};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
 pub(crate) fn suites() -> Vec<Suite> {
@@ -100,7 +100,8 @@ fn pulling_suite(nodes: u8) -> Suite {
         move || covering_in::<Seeded>(nodes, Mode::Pull),
         &[("answers_nobody", ALL_DELIVER)],
     );
-    // Four nodes have too many states for the reduction of liveness to safety.
+    // Cross-checking liveness with stateright can square the number of states, which is too
+    // expensive with four nodes.
     if nodes == 3 { suite.cross_checking_liveness() } else { suite }
 }
 

@@ -21,7 +21,7 @@ use crate::framework::scripted::{At, Script, Scripted, node};
 
 type Machine = Queries<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::queries::Queries<ModelPeer>;
 
 type World<X> = Case<Scripted<X, User>, ()>;

@@ -1,4 +1,6 @@
-//! Suites for random walks.
+//! Model-checking suites for random walks, which sample a node of the cluster. A walk is forwarded
+//! to a random neighbour for a fixed number of hops. Its last node then reports to the node that
+//! started it, the *origin*.
 
 use std::num::NonZeroU16;
 
@@ -18,7 +20,7 @@ use crate::framework::case::Case;
 use crate::framework::recast;
 use crate::framework::views::with_views;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::random_walk::RandomWalk<ModelPeer>;
 
 type Machine = RandomWalk<ModelPeer>;
@@ -78,8 +80,8 @@ fn adversary_suite() -> Suite {
 /// The results of the walks of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Walks {
-    /// The first two walks that ended, each as the node where it ended, its unused hops, and the
-    /// length of its path.
+    /// The first two walks that ended. Each entry holds the walk's last node, its number of unused
+    /// hops, and the length of its path.
     #[serde(serialize_with = "as_set", deserialize_with = "sorted")]
     ended: Vec<(ModelPeer, u8, u8)>,
     /// The number of walks that failed, up to 1.

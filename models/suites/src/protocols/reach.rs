@@ -240,7 +240,8 @@ impl<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>> Application<X> for Ledg
     }
 }
 
-/// A delivery requirement. The share and the error probability are in percent.
+/// A delivery requirement: `share` percent of the members must have the message, with an error
+/// probability of at most `doubt` percent. `within` is the timeout, in ticks.
 #[derive(Clone, Copy)]
 struct Requirement {
     share: u32,

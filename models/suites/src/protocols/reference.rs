@@ -14,7 +14,7 @@ use crate::framework::case::Case;
 use crate::framework::properties::{ALL_DELIVER, AT_MOST_ONCE, all_deliver, at_most_once};
 use crate::framework::spreaders::{PeriodicGossip, pushing};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
 /// The independently counted states and transitions for one cluster size.

@@ -15,7 +15,7 @@ use crate::framework::recast;
 
 type Machine = Rendezvous<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::rendezvous::Rendezvous<ModelPeer>;
 
 const LINKED: &str = "a common seed links two overlays";

@@ -20,7 +20,7 @@ use crate::framework::properties::{
 };
 use crate::framework::spreaders::{RenyiErdos, covering};
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::renyi_erdos::RenyiErdos<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -93,7 +93,8 @@ fn payload() -> Bytes {
     Bytes::from_static(b"a")
 }
 
-/// One request at node 0, at any time; the fanout covers all others.
+/// A model without faults, in which node 0 starts one rumor at any time. The fanout is so large
+/// that each node forwards to all others.
 fn reliable<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
     let settings = covering();
     let fanout = u32::from(nodes) - 1;
@@ -173,9 +174,11 @@ fn lossy<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
     Case { setting, properties }
 }
 
-/// A model in which node 0 starts a rumor at once, with a fractional fanout of 71/64. Only random
-/// choices decide which nodes are reached, so the probability of reaching all is the same under
-/// every scheduler: 4943/8192, computed by hand.
+/// A model in which node 0 starts a rumor at once. The fanout is `ln 3`, rounded up to 71/64: a
+/// node forwards to one peer, and to a second with probability 7/64.
+///
+/// Only random choices decide which nodes are reached. The probability of reaching all is therefore
+/// the same under every scheduler: 4943/8192, computed by hand.
 fn coin<X: RenyiErdos>() -> Case<X, Witness> {
     let settings = Settings { margin: 0, ..covering() };
     let mut setting = setting(3, &settings, Scheduler::Asynchronous { in_flight: 16 });

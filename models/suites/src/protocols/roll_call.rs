@@ -136,7 +136,8 @@ fn claim<X: Protocol<ModelPeer>>(
     })
 }
 
-/// Stands for the member list of the caller.
+/// An application that stands in for the caller's member list. It records which members the roll
+/// call probes, and which it suspects or declares failed.
 #[derive(Clone, Copy)]
 struct List {
     /// Whether the hidden member refutes a suspicion by gossip.
@@ -180,7 +181,7 @@ impl<X: Protocol<ModelPeer>> Application<Host<X>> for List {
     }
 }
 
-/// Runs `X`, which is the machine or its copy with seeded bugs, and answers probes.
+/// A node that answers probes and runs `X`. `X` is the roll call, or its copy with seeded bugs.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Host<X>(X);
 

@@ -19,7 +19,7 @@ use crate::framework::case::Case;
 use crate::framework::recast;
 use crate::framework::views::with_views;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::search::Search<ModelPeer>;
 
 type Machine = Search<ModelPeer>;

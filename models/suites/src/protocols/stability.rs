@@ -22,7 +22,7 @@ use crate::framework::views::with_views;
 
 type Machine = Streams<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::streams::Streams<ModelPeer>;
 
 type Claim<X> = Property<X, Workload>;
@@ -62,12 +62,12 @@ fn crash_suite() -> Suite {
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }
 
-/// The origin offers a message in each period.
+/// The application on each node. On the origin, it tries to broadcast one message in each period.
 #[derive(Clone, Copy)]
 struct Workload {
     messages: u8,
-    /// For how many periods the slow member reports that it is still reading, while it refuses new
-    /// messages. Afterwards it accepts them. `None` if the member never reads.
+    /// The number of periods for which the slow member is busy reading. During that time it reports
+    /// progress, but refuses new messages. `None` if the member never reads.
     slow_periods: Option<u8>,
 }
 
@@ -116,7 +116,8 @@ impl Workload {
     }
 }
 
-/// Builds a model with these views. Callers keep the views small, to limit the number of states.
+/// Builds a model in which node `i` has the neighbours `views[i]`. Keep these lists short, to limit
+/// the number of states.
 fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setting<X, Workload> {
     let nodes = with_views(views, 2, &Machine::new(tiny()).with_stability(1));
     Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })

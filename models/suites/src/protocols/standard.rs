@@ -32,7 +32,7 @@ use crate::framework::views::with_views;
 
 type Machine = Standard<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::standard::Standard<ModelPeer>;
 
 type Claim<X> = Property<X, Caller>;

@@ -22,7 +22,7 @@ use crate::framework::views::with_views;
 
 type Machine = Streams<ModelPeer>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::streams::Streams<ModelPeer>;
 
 type Claim<X> = Property<X, Listener>;
@@ -221,8 +221,8 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     Case { setting, properties: vec![in_order(), goes_on] }
 }
 
-/// Checks that two subscribers that never read cannot block the sender for ever. One message may be
-/// lost, so that their subscriptions can begin in different periods.
+/// Checks that two subscribers that never read cannot block the sender for ever. The model allows
+/// one lost message, which lets the two subscriptions begin in different periods.
 fn unread<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(3, &[b"a", b"b"], Scheduler::Rounds);
     setting.nodes = with_views(&[&[1, 2], &[], &[]], 2, &Machine::new(tiny()));

@@ -1,13 +1,13 @@
 //! Validates push gossip with unsynchronised periods, as on a real network, against two references.
 //!
-//! The first is a set of means from an independent program, for periods of equal length with random
-//! phases. The source does not say how many runs it averaged, so we assume 4000, the number behind
-//! similar reference values. Values for exponentially distributed intervals are left out, since our
-//! timers have a fixed period.
+//! The first reference is a set of means from an independent program, whose nodes have periods of
+//! equal length with random phases. Its number of runs is not stated. We assume 4000, as for
+//! similar reference values. The program's results for exponentially distributed periods are left
+//! out, since our timers have a fixed period.
 //!
-//! The second is the logistic growth law for `N` nodes and fanout `f`: `ln(N-1)/f` rounds to reach
-//! half of the nodes, and `(ln(N-1)+ln(99))/f` to reach 99 %. The law is stated to be accurate to 7
-//! % for 1000 nodes or more, so the tolerance is 7.5 %.
+//! The second reference is the logistic growth law for `N` nodes and fanout `f`. It predicts
+//! `ln(N-1)/f` rounds to reach half of the nodes, and `(ln(N-1)+ln(99))/f` to reach 99 %. The law
+//! is stated to be accurate to 7 % for 1000 nodes or more, so the tolerance is 7.5 %.
 
 use rumormill_models::experiments::Point;
 

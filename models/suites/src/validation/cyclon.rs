@@ -43,10 +43,12 @@ fn shape() -> Vec<Trial> {
         Row::steady("A14", "within-2", "0.940", "0.03"),
         Row::steady("A14", "least", "14", "2"),
         Row::steady("A14", "greatest", "26", "2"),
-        // Two values of the clustering coefficient are checked, for n nodes with views of size c.
-        // The first is the reference value 2c / n, which assumes independent links. But in CYCLON,
-        // nearly all nodes have the same degree 2c. That gives the second value, (2c - 1)² / (2c
-        // n), which is 5 % less. Likewise, the published value in A13 is 0.0068, where 2c / n is
+        // The clustering coefficient is compared with two formulas, for `n` nodes with views of
+        // size `c`. The reference formula, `2c / n`, assumes independent links. In CYCLON, however,
+        // nearly all nodes have the same degree `2c`. That gives `(2c - 1)² / (2c n)`, which is 5 %
+        // less.
+        //
+        // The published value in A13 shows the same effect: it is 0.0068, whereas `2c / n` is
         // 0.0070.
         Row::steady("A14", "clustering", "0.00040", "0.00002"),
         Row::steady("A14", "clustering", "0.00038", "0.000012"),

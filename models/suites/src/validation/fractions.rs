@@ -43,8 +43,9 @@ fn false_alarm() -> ExactRow {
     ExactRow { id: "A22", suite, question: Question::Probability, known }
 }
 
-/// The rounds that gossip needs to inform four nodes in lockstep, with fanout 1. Each suite has the
-/// expected number of rounds, and the probabilities of finishing by rounds 1 to 4.
+/// The number of rounds that gossip needs to inform four nodes in lockstep, with fanout 1. Each
+/// entry below gives a suite, its expected number of rounds, and its probabilities of finishing by
+/// rounds 1 to 4.
 fn rounds() -> Vec<ExactRow> {
     let known = [
         ("lockstep-push-4", "485/152", ["0", "2/9", "58/81", "1990/2187"]),

@@ -1,5 +1,5 @@
-//! Tests the findings about the algorithms as printed, and the stated errors of the formulas in
-//! "Gossip based dissemination".
+//! Tests the module `as_printed`, which transcribes published algorithms and formulas with their
+//! errors. A *finding* is a model-checking suite for one of those algorithms.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -35,7 +35,8 @@ fn every_claim_is_true_and_every_failure_is_shown() {
     }
 }
 
-/// `sometimes` properties are exempt: they are goals for the exact analysis, and not claims.
+/// Each property that holds in one model must fail in another, which shows that it is not vacuous.
+/// `sometimes` properties are exempt, since they only name states whose probability is computed.
 #[test]
 fn what_is_right_in_one_world_fails_in_another() {
     let claims = || REPORTS.iter().flat_map(|report| &report.properties);
@@ -87,7 +88,8 @@ fn the_probabilities_are_those_of_the_book() {
     }
 }
 
-/// The listing reaches all nodes with the probability that the recursion of infect-and-die gives.
+/// The paper's broadcast is infect-and-die gossip: each node forwards once. The exact formula for
+/// such gossip must reach all four nodes with probability 2/9 for fanout 1, and 8/9 for fanout 2.
 #[test]
 fn the_broadcast_is_infect_and_die() {
     for (targets, expected) in [(1, 2.0 / 9.0), (2, 8.0 / 9.0)] {

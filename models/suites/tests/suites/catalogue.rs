@@ -1,4 +1,7 @@
-//! Every suite holds, both engines agree, every seeded bug is caught, and every run replays.
+//! Runs the model-checking suites of the built-in protocols.
+//!
+//! Every property must have its expected result, and our checker must agree with stateright. Every
+//! deliberately inserted (*seeded*) bug must be caught, and every counterexample must replay.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -48,7 +51,8 @@ fn run(suites: &[Suite]) -> Vec<Report> {
     })
 }
 
-/// Suites that take half of the time of `rumormill check`, and have no property of their own.
+/// The slow suites, which together take half of the time of `rumormill check`. Each of their
+/// properties is also checked by a quick suite.
 const SLOW: [&str; 16] = [
     "cyclon-prompt-symmetric-5",
     "cyclon-rounds-4",
@@ -74,7 +78,7 @@ fn default_suites() -> (Vec<Suite>, Vec<Suite>) {
     suites.partition(|suite| SLOW.contains(&&*suite.name))
 }
 
-/// Checks that the suites hold, and that each property names a bug.
+/// Checks that the suites pass, and that each property catches some seeded bug.
 fn check(suites: &[Suite]) -> Vec<Report> {
     let reports = run(suites);
     reports.iter().for_each(|report| println!("{}", explain(report)));
@@ -89,7 +93,8 @@ fn check(suites: &[Suite]) -> Vec<Report> {
     reports
 }
 
-/// A suite's name begins with the name of its protocol.
+/// Runs one quick suite for each protocol. The first word of a suite's name identifies its
+/// protocol.
 #[test]
 fn the_first_suite_of_each_protocol_holds() {
     let (mut suites, mut protocols) = (default_suites().1, BTreeSet::new());
@@ -126,7 +131,7 @@ fn all_suites_hold_and_every_property_catches_the_bug_that_it_names() {
     }
 }
 
-/// Programs compare the names of properties, so a name that was released is still reported.
+/// Users' programs identify properties by name, so a name must not disappear once it is released.
 #[test]
 fn every_released_property_is_still_reported() {
     let suites = catalogue().into_iter().chain(as_printed::catalogue());
@@ -137,10 +142,10 @@ fn every_released_property_is_still_reported() {
     assert!(missing.is_empty(), "no longer reported: {missing:#?}");
 }
 
-/// Protocols without decisions of their own: they answer with a number that they were given.
+/// Protocols that need no seeded bug, because they only return a number that they were given.
 const TRIVIAL: [&str; 2] = ["fixed_size.rs", "system_size.rs"];
 
-/// Catches a new protocol that has no seeded bug, and so no suite that is known to be able to fail.
+/// Fails if a new protocol has no seeded bug. Without one, nothing shows that its suites can fail.
 #[test]
 fn every_protocol_has_a_seeded_bug() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/core/protocols");
@@ -158,8 +163,8 @@ fn every_protocol_has_a_seeded_bug() {
     }
 }
 
-/// The machines that the node runs beside its stack: where each defines its requests, and where its
-/// suites make them.
+/// The state machines that a node runs outside its main protocol stack. Each entry names the file
+/// that defines a machine's requests, and the suite files that must make those requests.
 const HOSTED: [(&str, &[&str]); 11] = [
     ("gauges/settings.rs", &["gauges.rs"]),
     ("handover/interface.rs", &["handover/host.rs"]),

@@ -1,5 +1,5 @@
-//! Random runs of the suites' machines against the exact answers: every 99.9 % interval contains the
-//! exact number.
+//! Cross-checks the exact probabilities and expectations of some suites with Monte Carlo runs. Each
+//! 99.9 % confidence interval must contain the exact value.
 
 use rumormill_models::exact::Effort;
 use rumormill_models::explore::Limits;
@@ -13,7 +13,8 @@ fn report(suite: &str, runs: u32, seed: u64) -> ExactReport {
     asked.unwrap_or_else(|error| panic!("{suite}: {error}"))
 }
 
-/// There are up to 100 intervals, so a fresh seed fails with a probability of at most 10 %.
+/// Each of up to 100 intervals misses with probability 0.1 %. If the random seed is changed, this
+/// test may therefore fail by chance, with a probability of at most 10 %.
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn every_interval_contains_the_exact_answer() {

@@ -1,4 +1,5 @@
-//! The catalogue of suites, and the exact answers, against published figures.
+//! The integration tests of this crate. They run the model-checking suites, and test the exact
+//! analysis and the validation against published results.
 
 mod as_printed;
 mod catalogue;

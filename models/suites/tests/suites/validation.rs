@@ -1,4 +1,9 @@
-//! The table of known figures fails if the machines or the figures are changed.
+//! Tests the validation table, which compares simulations with reference values. The table must
+//! detect a wrong protocol or a wrong reference value, and must rarely fail by chance (a *false
+//! alarm*).
+//!
+//! A *trial* is one experiment, with a *row* for each of its reference values. The *quick table* is
+//! the subset of trials that `simulate --validate --quick` runs.
 
 use std::num::NonZeroUsize;
 
@@ -21,7 +26,8 @@ fn quick_trials() -> Vec<Trial> {
     trials.filter(|trial| trial.quick.is_some()).collect()
 }
 
-/// The test of `simulate --validate --quick` runs this table, with a fixed seed.
+/// Only bounds the chance of a false alarm. The quick table itself is run by the test of
+/// `simulate --validate --quick`, with a fixed seed.
 #[test]
 fn a_false_alarm_of_the_quick_table_has_a_probability_below_one_percent() {
     let rows: usize = quick_trials().iter().map(|trial| trial.rows.len()).sum();
@@ -42,7 +48,7 @@ fn fractions_are_equal() {
     assert!(!wrong.line().holds && !elsewhere.line().holds);
 }
 
-/// Every trial of the quick table fails with another machine.
+/// Every trial of the quick table must fail if its protocol or one of its parameters is changed.
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn other_machines_are_found_out() {
@@ -68,8 +74,8 @@ fn other_machines_are_found_out() {
     }
 }
 
-/// A fixed fanout reaches more nodes than a binomial one of the same mean, with which the first
-/// nodes may send nothing.
+/// A fixed fanout reaches more nodes than a binomial fanout with the same mean. With a binomial
+/// fanout, the first nodes may draw zero, so that the broadcast dies out.
 #[test]
 fn a_binomial_fanout_is_no_fixed_one() {
     let (fixed, binomial) = ("infect-and-die", "infect-and-die-binomial");
@@ -98,7 +104,9 @@ fn other_figures_are_found_out() {
     assert_eq!(all.map(|line| (line.ours, line.holds)), Some(("not in all runs".into(), false)));
 }
 
-/// Student's distribution with an odd number of degrees of freedom, in closed form.
+/// Recomputes the chance of a deviation of more than four standard errors. `IMPLAUSIBLE` must equal
+/// that chance for the normal distribution. `MEAN_FAILS` must bound it for Student's t-distribution
+/// with 199 degrees of freedom (200 runs), which the loop evaluates in closed form.
 #[test]
 fn a_false_alarm_is_as_likely_as_it_says() {
     let beyond = libm::erfc(4.0 * std::f64::consts::FRAC_1_SQRT_2);
@@ -170,7 +178,9 @@ fn what_is_measured_has_an_error_of_its_own() {
     };
     let p_value =
         |row: Row, mean| row.against(&summary(mean), &Kind::Figure).map(|sampled| sampled.p_value);
-    // Four standard errors are 0.2, and 0.25 with theirs; half a unit of the last digit is 0.05.
+    // Our mean of 400 runs has a standard error of 0.05, so four standard errors are 0.2. A
+    // reference measured in 711 runs has its own error, which raises that to 0.25. The rounding of
+    // "5.0" adds 0.05. The limits are therefore 5.25 and 5.3.
     let (exact, measured) = (Row::exact("", "", "5.0"), Row::measured("", "", "5.0", 711));
     let is_above = |row, mean| p_value(row, mean).is_some_and(|p_value| p_value >= IMPLAUSIBLE);
     assert!(is_above(exact, 5.2499) && !is_above(exact, 5.2501));

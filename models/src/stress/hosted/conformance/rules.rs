@@ -1,5 +1,5 @@
 //! Checks the event log of real nodes against the rules that the model checker assumes for hosted
-//! protocols.
+//! (user-defined) protocols. The log is written by the test protocol in `spy.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,9 +52,9 @@ pub(super) fn replay(log: &[Entry]) -> Result<BTreeSet<Behaviour>, String> {
 
 #[derive(Default)]
 struct Model {
-    /// The view that the model gives each peer that has started.
+    /// For each started peer, the neighbours that it should have according to the model.
     views: BTreeMap<SocketPeer, Vec<SocketPeer>>,
-    /// The pairs of a peer and a current or former neighbour.
+    /// Contains `(a, b)` if `b` has ever been a neighbour of `a`.
     met: BTreeSet<(SocketPeer, SocketPeer)>,
     running: BTreeSet<SocketPeer>,
     stopped: BTreeSet<SocketPeer>,

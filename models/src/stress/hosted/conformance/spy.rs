@@ -1,4 +1,6 @@
 //! A test protocol that sends messages to every known peer, and logs each event that it observes.
+//!
+//! The conformance tests run it on real nodes, and check its log with `rules.rs`.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -10,7 +12,8 @@ thread_local!(pub(super) static LOG: RefCell<Vec<Entry>> = RefCell::default());
 
 #[derive(Clone, Debug)]
 pub(super) enum Entry {
-    /// A step of this peer, with the view that it had.
+    /// The protocol of this peer has observed or done something. The list holds the peer's
+    /// neighbours at that time.
     Step(SocketPeer, Vec<SocketPeer>, Input),
     Running(BTreeSet<SocketPeer>),
     NoRoom,

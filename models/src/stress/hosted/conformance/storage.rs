@@ -1,6 +1,8 @@
-//! Tests that a node holds back the messages and answers of a step until the step's state is
-//! committed to disk. The model checker relies on this: it assumes that a crash never undoes a step
-//! whose output was visible.
+//! Tests that a node releases a protocol's messages and answers only after the state that produced
+//! them is on disk.
+//!
+//! The model checker relies on this. It assumes that a crash never undoes a step whose output was
+//! visible.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
-//! An application that broadcasts bursts of messages, and reads messages at its own pace.
+//! The part of the stress test's simulated application that broadcasts messages, and reads them at
+//! a configurable pace. It reports what it does to the `BroadcastOracle`, which checks the
+//! deliveries.
 
 use bytes::Bytes;
 use rumormill_core::cluster::{Event, SendError, Uncertainty};

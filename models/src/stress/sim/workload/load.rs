@@ -1,4 +1,5 @@
-//! An application that publishes, writes and queries at a steady rate, while all other members subscribe.
+//! A steady load for the stress test: one node publishes, writes and queries at a fixed rate, and
+//! all other members subscribe. It is used to check that one slow member does not delay the others.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! An application that writes to the map, and watches its replica.
+//! The part of the stress test's simulated application that writes to the replicated map, and
+//! watches its replica for changes. The `MapOracle` checks each write and each change.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -98,8 +99,8 @@ fn write(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Verdict
     Ok(())
 }
 
-/// Makes the first of these writes. The outer error is a violation, and the inner one is the node's
-/// refusal.
+/// Attempts the first write in `writes`. The outer error is a violated invariant, which ends the
+/// run. The inner error means only that the node has refused the write.
 fn try_write(
     cluster: &mut Cluster<'_>,
     oracle: &mut MapOracle,

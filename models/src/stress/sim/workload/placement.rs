@@ -31,7 +31,7 @@ pub(crate) fn set_weight(cluster: &mut Cluster<'_>, pid: Pid, weight: u8) {
     cluster.wake(pid, cluster.now);
 }
 
-/// Calls the shard of each key below `keys`.
+/// Makes one call for each key in `0..keys`, to the shard that the key belongs to.
 pub(crate) fn call(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid: Pid, keys: u8) {
     let process = &mut cluster.processes[pid];
     let now = process.clock.read(cluster.now);

@@ -1,4 +1,5 @@
-//! An application that makes and answers queries, and collects the statistics of a gauge.
+//! The part of the stress test's simulated application that makes and answers queries. It also
+//! collects cluster-wide statistics of a *gauge*, a number that each member sets locally.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! An application that makes and answers searches.
+//! The part of the stress test's simulated application that makes and answers searches. The
+//! `SearchOracle` checks their results.
 //!
 //! For each search, a quarter of the processes have no result, and a quarter have more results than
 //! fit into one reply.

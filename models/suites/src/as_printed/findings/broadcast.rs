@@ -1,5 +1,5 @@
-//! Model-checking suites for the literal transcription of Algorithm 5 (Rényi-Erdős broadcast).
-//! `refuting` marks a property that is expected to fail.
+//! Model-checking suites for Algorithm 5 (Rényi-Erdős broadcast), as transcribed from its paper in
+//! `as_printed::renyi_erdos`. `refuting` marks a property that is expected to fail.
 
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};

@@ -1,5 +1,8 @@
-//! Model-checking suites for the literal transcription of Algorithm 4 (neighbour management).
-//! `refuting` marks a property that is expected to fail.
+//! Model-checking suites for Algorithm 4 (neighbour management), as transcribed from its paper in
+//! `as_printed::neighbor_management`. `refuting` marks a property that is expected to fail.
+//!
+//! The algorithm pings each neighbour, and replaces a silent neighbour with a node from
+//! `RandomNode()`.
 
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};

@@ -107,8 +107,8 @@ fn one(reply: Reply) -> Case<Cyclon, ()> {
     Case { setting, properties: vec![learns, max_degree(1), known(), connected_always()] }
 }
 
-/// Node 0 shuffles when it starts. Messages arrive within their tick, and a run ends with the
-/// reply, before any other node shuffles.
+/// A model of a single shuffle, which node 0 begins when it starts. Messages take no time, so the
+/// reply arrives before any other node shuffles. The run ends with that reply.
 fn undisturbed() -> Case<Cyclon, ()> {
     let settings = Settings { length: 2, max_degree: 2, reply: Reply::Exchanged, ..SETTINGS };
     let starts = |me| if me == 0 { Starts::Called } else { Starts::Once };

@@ -1,5 +1,7 @@
-//! Model-checking suites for the literal transcription of Algorithm 6 (random walk). `refuting`
-//! marks a property that is expected to fail.
+//! Model-checking suites for Algorithm 6 (random walk), as transcribed from its paper in
+//! `as_printed::random_walk`. `refuting` marks a property that is expected to fail.
+//!
+//! The walk's last node sends `WALK-DONE` to the node that started the walk, its *origin*.
 
 use rumormill_core::Bias;
 use rumormill_models::ModelPeer;

@@ -1,4 +1,8 @@
-//! The seeded bugs of gauges.
+//! Deliberate bugs for mutation testing of gauges, the per-node numbers that are aggregated over a
+//! cluster.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

@@ -1,4 +1,8 @@
-//! The seeded bugs of the life cycle.
+//! Deliberate bugs for mutation testing of a node's life cycle: founding, joining and leaving a
+//! cluster.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

@@ -1,4 +1,8 @@
-//! The seeded bugs of the negotiation of hosted protocols.
+//! Deliberate bugs for mutation testing of the negotiation by which members learn each other's
+//! user-defined protocols.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

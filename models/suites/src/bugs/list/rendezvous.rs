@@ -1,4 +1,8 @@
-//! The seeded bugs of rendezvous.
+//! Deliberate bugs for mutation testing of rendezvous, which merges overlays that share a seed
+//! node.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

@@ -1,4 +1,7 @@
-//! The seeded bugs of Rényi-Erdős broadcast.
+//! Deliberate bugs for mutation testing of Rényi-Erdős broadcast.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

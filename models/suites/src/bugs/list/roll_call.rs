@@ -1,4 +1,8 @@
-//! The seeded bugs of the roll call.
+//! Deliberate bugs for mutation testing of the roll call, which probes many members at once to
+//! detect a mass failure.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 

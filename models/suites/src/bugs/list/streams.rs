@@ -1,4 +1,7 @@
-//! The seeded bugs of streams and message stability.
+//! Deliberate bugs for mutation testing of reliable broadcast (streams) and its message stability.
+//!
+//! Each bug replaces the text `right` with `wrong` in a copy of `file`, and a model-checking suite
+//! must detect it. `thought` is the false assumption that would lead an author to write the bug.
 
 use super::Bug;
 
@@ -49,7 +52,8 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "a slow child eventually acknowledges",
         file: STREAMS,
         right: "stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));",
-        // Without a limit, the counter alone would multiply the states by 32,768.
+        // The bug never removes a stalled child. It also caps `stalled` at 2, because that counter
+        // would otherwise keep growing, and multiply the model's states by 32,768.
         wrong: "stream.subscribers.iter_mut().for_each(|it| it.stalled = it.stalled.min(2));",
     },
     Bug {

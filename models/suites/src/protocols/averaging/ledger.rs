@@ -22,9 +22,11 @@ pub(super) fn machines<X: Protocol<ModelPeer>, A: Application<X>>(
     at.of_each(|local| (local.node.me(), recast(&local.node.protocol))).collect()
 }
 
-/// Whether the current epoch conserves the sum, minimum and maximum of `values`. Each size count
-/// (an averaging instance that estimates the cluster size) must also keep its total mass `unit`,
-/// unless a node has discarded it. Trivially true until all nodes are in the same epoch.
+/// Whether the current epoch conserves the sum, minimum and maximum of `values`. This is trivially
+/// true until all nodes are in the same epoch.
+///
+/// The nodes also estimate the cluster size, by averaging a mass that starts at one node. Each such
+/// *count* must keep its total mass `unit`, unless a node has discarded the count.
 pub(super) fn is_conserved<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
     values: &[i64],

@@ -1,6 +1,9 @@
-//! Suites for CYCLON with unsynchronised clocks, where a reply always arrives within the period of
-//! its request. Only a few shuffles are pending at a time. They can interleave in any order, except
-//! that two nodes never have pending requests to each other.
+//! Model-checking suites for CYCLON with unsynchronised clocks. In each period, a node *shuffles*:
+//! it swaps some entries of its *view* (list of neighbours) with a neighbour.
+//!
+//! In these models, a reply always arrives before the requester's next period. Only a few shuffles
+//! are pending at a time, and they can interleave in any order. Two nodes never have pending
+//! requests to each other.
 
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::PropertyKind;
@@ -101,10 +104,12 @@ fn doubled<X: Shuffles>() -> Case<X, ()> {
     case
 }
 
-/// A model in which one node crashes. It checks that the views can always still be repaired, not
-/// that they will be. The scheduler makes timers wait for messages in flight. Two busy nodes can
-/// therefore delay a third node's timer for ever, so that the third never drops its crashed
-/// neighbour.
+/// A model in which one node crashes. It checks only that repairing the views always remains
+/// possible.
+///
+/// The repair is not guaranteed, because the scheduler makes timers wait for messages in flight.
+/// Two busy nodes can delay a third node's timer for ever, so that the third node never drops its
+/// crashed neighbour.
 fn crash<X: Shuffles>() -> Case<X, ()> {
     let mut setting = circle(4, 2, &simple(), PROMPT);
     setting.faults.crash = Fault::AtMost(1);

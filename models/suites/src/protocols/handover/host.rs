@@ -48,7 +48,8 @@ pub(super) enum Message {
 pub(super) enum Timer {
     Handover(handover::Timer),
     Release(Shard),
-    /// Reports that the route to this node has failed. The report may be wrong.
+    /// Tells the protocol that its current route to the given peer has failed. The timer can fire
+    /// at any time, even if the route works.
     Reroute(ModelPeer),
     Gone,
 }
@@ -62,7 +63,7 @@ pub(super) struct Host<X> {
     #[serde(serialize_with = "as_set")]
     pub(super) list: Vec<(ModelPeer, Stage, u8)>,
     pub(super) shards: usize,
-    /// The node to which this node has no link.
+    /// The peer that this node cannot reach directly, if any.
     pub(super) unreachable: Option<ModelPeer>,
     /// Whether the application releases a shard with a delay, instead of at once.
     pub(super) is_slow: bool,

@@ -1,5 +1,7 @@
-//! The test harness of the handshake, which stands in for the driver. It sends and answers pings,
-//! and logs every nonce for the properties.
+//! Wraps the session handshake as a node for the model checker, in place of the real I/O driver.
+//!
+//! The node sends and answers encrypted pings. It logs the key and nonce of every frame, so that
+//! properties can detect a reused nonce or an accepted replay.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +18,7 @@ use crate::bugs::{handshake as seeded, noise as seeded_noise};
 
 pub(super) type Real = Host<real::Handshake<Symbolic>, real_noise::Noise<Symbolic>>;
 
-/// The copy of the protocol with seeded bugs.
+/// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 pub(super) type Seeded = Host<seeded::Handshake<Symbolic>, seeded_noise::Noise<Symbolic>>;
 
 /// One node of the model, with its handshake `H` and its Noise key exchange `N`.

@@ -1,5 +1,5 @@
-//! Suites for the Noise key exchange, which gives sessions forward secrecy. Most repeat a handshake
-//! suite among nodes that offer Noise.
+//! Model-checking suites for the Noise key exchange, which gives sessions forward secrecy. Most of
+//! them repeat a suite of the parent module, with Noise enabled.
 //!
 //! The responder first issues a *cookie*, a token bound to the initiator's address. The initiator
 //! returns it in an `Initiation`, and the responder completes the exchange with a `Response`.

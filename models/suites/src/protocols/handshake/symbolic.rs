@@ -1,5 +1,7 @@
-//! Symbolic (Dolev-Yao) cryptography. Tokens, MACs and keys are represented by the inputs from
-//! which they would be computed, so two are equal only if their inputs are equal.
+//! Symbolic (Dolev-Yao) cryptography, with which the session handshake is model-checked.
+//!
+//! A token, MAC or key is represented by the inputs from which it would be computed. Two such
+//! values are therefore equal only if their inputs are equal.
 
 use rumormill_core::endpoint::session::OpenError;
 use rumormill_core::endpoint::session::crypto::{Crypto, Message, Packet, SessionId, Signed};
@@ -41,7 +43,7 @@ pub(super) enum Cipher {
     Exchanged([Serial; 2]),
 }
 
-/// A Noise message: an ephemeral key, authenticated with a pre-shared one.
+/// A Noise message: an ephemeral key, and the pre-shared key that authenticates it.
 pub(super) type Share = (Serial, Key);
 
 impl Symbolic {

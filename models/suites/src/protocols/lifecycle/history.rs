@@ -92,8 +92,8 @@ struct Host<X> {
     /// The number of segments in this node's own stream.
     sent: u64,
     is_silent: bool,
-    /// Where the node believed the history of `SENDER` to end at the moment it became ready; `None`
-    /// before that.
+    /// How many segments of `SENDER` the node regarded as history at the moment when it became
+    /// ready. `None` until the node is ready.
     when_ready: Option<u64>,
 }
 

@@ -39,7 +39,8 @@ pub(super) struct Host<X: Protocol<Id>> {
     pub(super) is_probing: bool,
     /// Whether the node has already joined in the model's initial state.
     pub(super) is_established: bool,
-    /// Whether the node starts without its seeds, as if their names had to be resolved.
+    /// Whether the node starts without its seeds' addresses, as if it were waiting for a DNS
+    /// lookup.
     is_resolving: bool,
     pub(super) has_joined: bool,
     /// Whether this node is a client, and has copied its list from a node that had not joined yet.
@@ -71,9 +72,9 @@ pub(super) enum Step {
     Abort,
     /// The names of the seeds are resolved.
     Resolve,
-    /// Appends a letter to the name.
+    /// Appends a letter to the node's name.
     Rename,
-    /// A long pause ends.
+    /// The node resumes after a long pause.
     Resume,
     /// An operator tells the node to forget this member. Has no effect if the member is listed.
     Forget(Id),

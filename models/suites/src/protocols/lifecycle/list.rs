@@ -1,4 +1,5 @@
-//! A simplified member list that replaces the membership protocol in the life cycle's suites.
+//! A simplified member list for model-checking the *life cycle*, the state machine by which a node
+//! joins and leaves. The real membership protocol would make those models too large.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -87,8 +88,9 @@ impl MemberList {
         Neighborhood::of(self.me, self.others())
     }
 
-    /// Summarises the list for the life cycle. The real list's digest is computed from random
-    /// per-member versions, not from addresses. This model uses epochs in place of those versions.
+    /// Summarises the list for the life cycle. The summary includes a digest, by which nodes
+    /// compare their lists. The real digest combines a random version number of each member; this
+    /// model combines the members' epochs instead.
     pub(super) fn observation(&self) -> List {
         let digest = self.in_state(State::Alive).map(|(id, _)| 1 << id.epoch).sum();
         let is_last =
@@ -119,7 +121,8 @@ impl MemberList {
         self.members.iter().map(entry).collect()
     }
 
-    /// Pairs each member with the newest member of the same name, if there is a newer one.
+    /// A request that tells the life cycle about reused names. If several members share a name,
+    /// each older member is paired with the newest one.
     pub(super) fn namesakes(&self) -> Request<Id> {
         let named =
             || self.members.iter().map(|(id, (_, name))| (*id, name)).filter(|it| !it.1.is_empty());

@@ -1,5 +1,8 @@
-//! The configuration of a modelled node, and builders for clusters that have already formed in a
-//! model's initial state.
+//! The configuration of a node in the models of joining and leaving (the *life cycle*). This module
+//! also builds clusters that have already formed in a model's initial state.
+//!
+//! A *process* is one run of a node. It is identified by its address and its *epoch*, which grows
+//! with each restart.
 
 use std::collections::VecDeque;
 
@@ -21,8 +24,8 @@ pub(super) struct Process {
     pub(super) name: String,
     pub(super) seeds: Vec<Id>,
     pub(super) remembered: Vec<(Id, String)>,
-    /// Whether a former member keeps looking for an earlier process at this address, so that the
-    /// startup phase never ends.
+    /// Whether some member keeps sending to the previous process at this address. The node then
+    /// knows that a cluster exists, and never ends its startup phase.
     pub(super) is_sought: bool,
     /// The timeout for founding a cluster together with the seeds; `None` disables it.
     pub(super) founding: Option<u8>,

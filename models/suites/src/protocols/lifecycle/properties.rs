@@ -102,7 +102,8 @@ fn joined<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Ho
     running(at).filter(|it| it.has_joined && it.process.role == Role::Member)
 }
 
-/// The members that a node considers twins: still running, although a newer member has their name.
+/// The *twins* that a node knows of. A twin is a member that is still running, although a newer
+/// member has the same name.
 fn twins<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> Vec<Id> {
     let (host, machine) = (&local.node.protocol, local.node.protocol.machine());
     host.list.others().filter(|id| machine.namesakes.twin(id).is_some()).collect()
@@ -120,8 +121,8 @@ fn absent<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> Vec<Id> {
     remembered.filter(|id| machine.remembered.at(id).is_some()).collect()
 }
 
-/// Whether the members that the node counts as absent are exactly the remembered members whose
-/// names are missing from its member list.
+/// Whether the node identifies absent members by name. A remembered member must count as absent
+/// exactly if no entry of the member list has its name.
 fn misses_by_name<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> bool {
     let (host, list) = (&local.node.protocol, local.node.protocol.list.entries());
     let is_listed = |name: &String| list.iter().any(|it| it.name.as_ref() == Some(name));
@@ -131,7 +132,7 @@ fn misses_by_name<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> bool {
 }
 
 /// Whether each node still counts every remembered member that has not returned. A node is exempt
-/// once it has joined and lists a member that kept running.
+/// once it has joined and lists a survivor, that is, a member that has not restarted.
 fn is_counted<X: Protocol<Id>>(at: &At<'_, X>) -> bool {
     at.locals().zip(at.of_each(absent)).filter(|(local, _)| local.alive).all(|(local, absent)| {
         let host = &local.node.protocol;

@@ -65,7 +65,8 @@ pub(super) fn suites() -> Vec<Suite> {
     ]
 }
 
-/// Node 0, and neighbours with these maps.
+/// Builds a model with node 0 and one neighbour for each entry of `others`. The entry gives the
+/// initial status of that neighbour's replica.
 fn case<X: Protocol<ModelPeer>>(others: &[Map]) -> Case<Host<X>, ()> {
     let node = |(me, map): (u8, &Map)| {
         let entries = BTreeSet::from_iter((*map != Map::Missing).then_some(ModelPeer(me)));
@@ -169,7 +170,8 @@ impl<X: Protocol<ModelPeer>> Host<X> {
         self.step(context, |machine, context| machine.on_request(context, recast(&request)));
     }
 
-    /// Starts an attempt if one is due, or stops once synchronised. Called after every input.
+    /// Starts a synchronisation attempt if one is due, and stops the attempts once the replica is
+    /// synchronised. Called after every input.
     fn proceed(&mut self, context: &mut Cx<'_, X>) {
         if self.is_ready
             && self.map == Map::Starting

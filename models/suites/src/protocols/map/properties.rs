@@ -1,4 +1,5 @@
-//! The properties of the map, checked against the records that the [test harness](Host) keeps.
+//! The model-checked properties of the replicated map. They compare each replica with the record of
+//! writes that the [test harness](Host) keeps.
 
 use std::sync::Arc;
 
@@ -60,9 +61,10 @@ fn writes<'a, X: Protocol<ModelPeer>>(at: &'a At<'_, X>) -> impl Iterator<Item =
     at.locals().flat_map(|local| &local.node.protocol.writes)
 }
 
-/// Whether each replica holds every write that it has seen, or a write that supersedes it. A write
-/// may also be missing if any node has made a superseding delete, since that tombstone may have
-/// been purged.
+/// Whether each replica holds every write that it has seen, or a write that supersedes it.
+///
+/// A write is exempt if any node has made a delete that supersedes it. The replica may have purged
+/// the delete's tombstone, and then holds nothing for that key.
 fn is_kept<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
     let is_deleted = |write: &Version| {
         writes(at).any(|it| it.is_delete && it.key == write.key && it.rank() >= write.rank())

@@ -20,7 +20,8 @@ use crate::framework::recast;
 pub(super) struct Settings {
     /// The maximum size of a chunk, in bytes.
     pub(super) chunk: usize,
-    /// The size of the bundles that are sent even without discovery, in bytes; 0 for none.
+    /// The size of a *bundle* (a large packet with several chunks) while no MTU has been
+    /// discovered, in bytes. With 0, bundles are sent only after a discovery.
     pub(super) bundle: usize,
     /// The congestion window, in bytes.
     pub(super) window: usize,
@@ -76,7 +77,8 @@ pub(super) struct Log {
     /// The sum of all drops that were reported.
     pub(super) dropped: u64,
     pub(super) has_shrunk: bool,
-    /// The largest probe that the network has accepted since a loss last made the size suspect.
+    /// The size of the largest MTU probe that the network has let through. It is reset to 0 when a
+    /// loss makes the path give up its discovered size.
     pub(super) probed: usize,
 }
 
@@ -85,7 +87,8 @@ const TIMEOUT: Ticks = Ticks(2);
 /// The longest header of a fragment in these suites.
 const HEADER: usize = 6;
 
-/// A discovered packet size is divided by this number, which makes a bundle two short chunks long.
+/// Scales a discovered packet size down to the model's tiny chunks. The largest size, 8,800 bytes,
+/// becomes 60 bytes: a bundle of two 30-byte chunks.
 const SCALE: usize = 146;
 
 /// Defines the harness. This is a macro because the path and its copy with seeded bugs have the
@@ -108,8 +111,9 @@ macro_rules! host {
                 /// The latest known incarnation of the other node.
                 pub(super) peer: ModelPeer,
                 pub(super) paths: BTreeMap<ModelPeer, Path>,
-                /// The first chunk number of the next new path. When an idle path is discarded,
-                /// this is raised above that path's numbers, so that none is reused.
+                /// The number with which the next new path begins its chunks. When an idle path is
+                /// discarded, this is raised above that path's chunk numbers, so that no number is
+                /// reused.
                 pub(super) first_number: u64,
                 pub(in crate::protocols::path) log: Log,
             }
@@ -326,7 +330,7 @@ impl real::Host {
         Self { settings, peer, paths: BTreeMap::new(), first_number, log: Log::default() }
     }
 
-    /// The largest packet size that a path takes for confirmed.
+    /// The largest packet size that MTU discovery has confirmed on any path.
     pub(super) fn discovered_size(&self) -> Option<usize> {
         self.paths.values().filter_map(|path| path.mtu.size()).max()
     }

@@ -7,7 +7,7 @@
 use rumormill_core::{Context, Peer, Protocol, Ticks, wire_by_serde};
 use serde::{Deserialize, Serialize};
 
-/// The range of an origin's messages that a node has.
+/// The range of sequence numbers that a node has received from the sender.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct News<P> {
     /// The node that broadcast the messages.

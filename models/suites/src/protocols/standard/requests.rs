@@ -1,6 +1,8 @@
-//! Suites for the requests that change a running node: setting its seeds, its profile (name and
-//! tags) or the value that it contributes to the cluster's aggregate, and leaving. Node 1 makes all
-//! requests.
+//! Model-checking suites for the requests that change a running node of the `Standard` stack.
+//!
+//! A request can make the node leave, or set its seeds or its profile (name and tags). It can also
+//! set the value that the node contributes to a cluster-wide aggregate. Node 1 makes all requests.
+//! A *goal* is a condition that must eventually hold as a result.
 
 use rumormill_core::protocols::membership::{Membership, Profile, Settings};
 use rumormill_core::stacks::provider::Provider;
