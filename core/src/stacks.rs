@@ -1,11 +1,13 @@
 //! Protocols composed of several layers with [`stack!`](crate::stack!).
 //!
 //! - [`standard`] is the stack that [`Endpoint`](crate::cluster::Endpoint), `Cluster` and the agent
-//!   run. It consists of search, [`delivery`] (reliable broadcast and confirmation) and a
-//!   membership [`provider`].
-//! - [`crowd`] is the partial-view provider, built from [`overlay`] (CYCLON) and [`census`] (the
-//!   size estimator).
-//! - [`neighbors`] combines Algorithms 4 and 6 of Eugster et al., 2007.
+//!   (`rumormill run`) use. It consists of search, [`delivery`] (reliable broadcast and
+//!   confirmation) and a membership [`provider`].
+//! - [`crowd`] provides membership for very large clusters, in which each node knows only a random
+//!   sample of the nodes. It is built from [`overlay`] (CYCLON) and [`census`] (the size
+//!   estimator).
+//! - [`neighbors`] replaces failed neighbours with peers that random walks find (Algorithms 4 and 6
+//!   of Eugster et al., 2007).
 
 #[doc(hidden)]
 pub mod broadcast;

@@ -3,9 +3,9 @@
 //! [`plan`] takes a delivery requirement and a cluster, and returns the sample size, the fanout of
 //! the broadcast, and the expected time and messages:
 //!
-//! - **Fanout.** If each node reaches `ln size + c` targets on average, a broadcast reaches all
-//!   members with probability `exp(-exp(-c))`. The plan uses `c = 2`, and raises the fanout to
-//!   compensate for lost messages and crashed members.
+//! - **Fanout.** If each node reaches `ln(size) + c` targets on average, where `c` is a safety
+//!   margin, a broadcast reaches all members with probability `exp(-exp(-c))`. The plan uses
+//!   `c = 2`, and raises the fanout to compensate for lost messages and crashed members.
 //! - **Time.** The broadcast grows as a [flood](super::horizon) with that fanout. Members that the
 //!   flood misses get the message from a neighbour, about a period later.
 //! - **Confirmation.** While the message spreads, the sender asks a random sample of members to
@@ -79,14 +79,14 @@ pub enum Refused {
     },
 }
 
-/// The `c` in `ln size + c`, as in the settings of the broadcast layers.
+/// The safety margin `c` in the fanout `ln(size) + c`. The broadcast layers use the same value.
 const MARGIN: f64 = 2.0;
 
 /// Plans a broadcast that meets this delivery requirement.
 ///
 /// # Errors
-/// If the cluster cannot meet it: too many members have crashed, or the timeout is shorter than a
-/// round trip.
+/// If the cluster cannot meet the requirement: too many members have crashed, or the timeout is
+/// shorter than a round trip.
 pub fn plan(requirement: &DeliveryRequirement, cluster: &Group) -> Result<Plan, Refused> {
     let goal = requirement.in_ticks(Duration::from_nanos(1)).map_err(|_| Refused::OutOfRange)?;
     let &Group { size, crashed, loss, latency, period } = cluster;
@@ -186,15 +186,15 @@ fn spread(alive: f64, fanout: f64, loss: f64, needed: u32) -> Spread {
 }
 
 impl Plan {
-    /// The fanout in the form that the broadcast settings use: `fanout - ln size`, in units of
-    /// 1/64.
+    /// Returns the fanout as the `margin` of the broadcast settings: `fanout - ln(size)`, in units
+    /// of 1/64.
     #[must_use]
     pub fn margin(&self, size: u32) -> i16 {
         libm::ceil(64.0 * (self.fanout - libm::log(f64::from(size.max(1))))) as i16
     }
 
-    /// The fraction of missing acknowledgements to tolerate, in the form that the confirmation
-    /// settings use.
+    /// Returns the fraction of missing acknowledgements that the plan tolerates. This is the value
+    /// for `silence` in the confirmation settings.
     #[must_use]
     pub fn silence(&self) -> Millionths {
         let share = f64::from(self.question.silent) / f64::from(self.question.asked.max(1));

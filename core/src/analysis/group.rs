@@ -1,5 +1,7 @@
-//! The cluster model of the exact analyses, and the distribution of the number of nodes that one
-//! sender reaches.
+//! The cluster model that the analyses in `lockstep` and `infect_and_die` share.
+//!
+//! An informed node sends a rumor to a few random nodes, its *targets*. This module computes the
+//! distribution of the number of nodes that one such sender reaches.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -7,7 +9,8 @@ use alloc::vec::Vec;
 use super::{Number, sum};
 use crate::protocols::renyi_erdos;
 
-/// The maximum cluster size. With [`MAX_TARGETS`] targets, a prediction for it takes 100 MB.
+/// The maximum cluster size. At this size and with [`MAX_TARGETS`] targets, a prediction takes 100
+/// MB of memory.
 pub const MAX_SIZE: u32 = 100_000;
 
 /// The maximum fanout.
@@ -15,16 +18,20 @@ pub const MAX_TARGETS: usize = 64;
 
 /// A cluster in which one node knows a rumor at the start.
 ///
-/// Assumptions: every node knows all others; it chooses its targets uniformly among them, without
-/// repetition, anew each time; losses are independent of each other and of the choices; crashed
-/// nodes crashed before the start, and are still chosen.
+/// The model assumes the following:
+///
+/// - Every node knows all other nodes.
+/// - Each time a node sends, it draws distinct targets uniformly from the other nodes.
+/// - Losses are independent of each other, and of the choice of targets.
+/// - All crashes happen before the start. Crashed nodes are still chosen as targets.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Group<T> {
     /// The number of nodes, including crashed ones, from 1 to [`MAX_SIZE`].
     pub size: u32,
     /// The number of crashed nodes, less than `size`.
     pub crashed: u32,
-    /// The fanout: how many others a node chooses at a time; all of them if there are fewer.
+    /// The fanout: how many targets a node chooses at a time. If the cluster is too small for that,
+    /// the node chooses all other nodes.
     pub targets: Targets<T>,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: T,
@@ -100,7 +107,7 @@ impl<T: Number> Targets<T> {
         Self::or_one_more(targets, T::from(0))
     }
 
-    /// A fanout of `targets`, or of one more with the probability `chance`.
+    /// A fanout that is `targets + 1` with probability `chance`, and `targets` otherwise.
     ///
     /// # Errors
     /// If there may be more than [`MAX_TARGETS`], or `chance` does not lie between 0 and 1.
@@ -119,7 +126,7 @@ impl<T: Number> Targets<T> {
         Self::weighted(&weights)
     }
 
-    /// 0, 1, 2, … targets, in proportion to these weights.
+    /// A fanout of `k` targets with a probability proportional to `weights[k]`.
     ///
     /// # Errors
     /// If there may be more than [`MAX_TARGETS`], a weight does not lie between 0 and 1, or none is
@@ -153,7 +160,8 @@ impl<T: Number> Targets<T> {
         arriving
     }
 
-    /// The distribution of the number of targets in a cluster with this many others.
+    /// Returns the fanout distribution with each fanout capped at `others`, the number of other
+    /// nodes.
     fn within(&self, others: usize) -> Vec<T> {
         let mut within = vec![T::from(0); others.min(self.0.len() - 1) + 1];
         for (targets, &probability) in self.0.iter().enumerate() {

@@ -9,17 +9,19 @@
 //!
 //! - [One-way](Links::OneWay) views are independent. If each of `f` senders picks a given node with
 //!   probability `c`, all of them miss it with probability `(1 - c)^f`.
-//! - With [symmetric](Links::Symmetric) views, each node has `view` link ends, which are paired at
-//!   random. An end is *free* until a message crosses its link. Suppose that `p` ends are free, and
-//!   messages leave through `m` of them. Each free end is then reached with probability `m / p`.
-//!   Let `q` be the share of free ends at the nodes that have not been asked. Such a node is missed
-//!   with probability `(1 - q m / p)^view`.
+//! - With [symmetric](Links::Symmetric) views, picture each node with `view` half-links, or *ends*,
+//!   which are paired at random to form links (the configuration model). An end is *free* until a
+//!   message crosses its link. Suppose that `p` ends are free in total, and messages leave through
+//!   `m` of them. Each free end then receives a message with probability `m / p`. Now take a node
+//!   that has not been asked, and let `q` be the probability that a given end of that node is free.
+//!   Each of its ends receives a message with probability `q m / p`, so the node is missed with
+//!   probability `(1 - q m / p)^view`.
 //!
 //! A node may receive the query from several neighbours. When it forwards the query, it skips only
 //! the first of them, so it may send over links that are no longer free.
 //!
-//! A lost message reaches no node. Source: our derivation; the tree is the known horizon of
-//! Gnutella.
+//! A lost message reaches no node. The recursion is our own derivation. The formula in `tree` is
+//! known as the *horizon* of a Gnutella search.
 //!
 //! Assumptions: views are uniform, and do not change during the flood; losses are independent; no
 //! node refuses a query. Each hop is computed from the expected result of the previous hop. A
@@ -37,8 +39,9 @@ pub struct Flood {
     pub view: u32,
     /// Whether neighbours are mutual.
     pub links: Links,
-    /// To how many neighbours a node forwards the query, from 1 to [`MAX_FANOUT`]; to all if it has
-    /// fewer. It never sends the query back.
+    /// The number of neighbours to which a node forwards the query, from 1 to [`MAX_FANOUT`]. A
+    /// node with fewer neighbours forwards to all of them. No node sends the query back to its
+    /// sender.
     pub degree: u32,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: f64,
@@ -67,7 +70,7 @@ pub enum Refused {
         /// The size of the view.
         view: u32,
     },
-    /// The number of neighbours is 0 or too great.
+    /// The degree is 0 or too large.
     #[error("the degree of a flood must be 1 to {MAX_FANOUT}, not {0}")]
     Degree(u32),
     /// The loss rate is not between 0 and 1.
@@ -84,8 +87,9 @@ pub struct Hop {
     pub asked: f64,
 }
 
-/// The number of nodes within `ttl` hops if each is reached only once: the sum of
-/// `d (d - 1)^(i - 1)` over the hops `i`. It is at most `u64::MAX`.
+/// The number of nodes within `ttl` hops, assuming that no node is reached twice.
+///
+/// Hop `i` reaches `degree (degree - 1)^(i - 1)` nodes. The sum saturates at `u64::MAX`.
 #[must_use]
 pub fn tree(degree: u32, ttl: u8) -> u64 {
     let mut hop = u64::from(degree);
@@ -214,7 +218,8 @@ impl Iterator for Spread {
     }
 }
 
-/// The free ends of symmetric links: no message was sent over them.
+/// Counts the *free* ends of symmetric links. A link has an end at each of its two nodes, and both
+/// are free until a message crosses the link.
 struct Ends {
     /// The share of free ends at nodes that have not been asked.
     free: f64,

@@ -1,4 +1,4 @@
-//! How many nodes a rumor reaches if each forwards it once: the exact final size of infect-and-die.
+//! Computes exactly how many nodes a rumor reaches if each node forwards it once (infect-and-die).
 //!
 //! This is Rényi-Erdős broadcast: each informed node sends to its targets once. The order of the
 //! senders does not affect the final number, so the model lets them send one at a time. Each sender
@@ -6,7 +6,8 @@
 //! lost. The process ends when all informed nodes have sent.
 //!
 //! Source: our derivation. Kermarrec, Massoulié, Ganesh (2003) give the limit for large clusters:
-//! with a mean of `ln size + c` targets, all nodes are reached with probability `exp(-exp(-c))`.
+//! with a mean of `ln(size) + c` targets, for any constant `c`, all nodes are reached with
+//! probability `exp(-exp(-c))`.
 //!
 //! With `n` nodes alive and at most `f` targets, the computation takes `n^2 f / 2` multiplications,
 //! and memory for `n f` numbers. Nothing is truncated, and probabilities are only added and

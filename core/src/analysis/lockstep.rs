@@ -1,8 +1,8 @@
 //! Synchronous gossip of one rumor: an exact Markov chain on the number of informed nodes.
 //!
 //! In each round, every node acts on the state at the start of the round, and answers from that
-//! state. This is what [`PeriodicGossip`] does under the scheduler *lockstep*, if informed nodes
-//! never stop spreading the rumor. There are three modes:
+//! state. This is what [`PeriodicGossip`] does when a simulation runs all nodes in lockstep,
+//! provided that informed nodes never stop spreading the rumor. There are three modes:
 //!
 //! - *push*: each informed node sends the rumor to its targets, with one message.
 //! - *pull*: every node asks its targets. Informed targets answer uninformed nodes. Request and
@@ -17,8 +17,8 @@
 //! - The `i` informed nodes push one after the other. Each reaches some of the remaining nodes, as
 //!   in [`infect_and_die`](super::infect_and_die). If `M` is the transition matrix of one sender, a
 //!   round of pushes multiplies by its `i`th power.
-//! - In push-pull both happen, with different messages of different nodes, so the order makes no
-//!   difference.
+//! - In push-pull, a round has both pulls and pushes. They use different messages and are
+//!   independent, so the computation may apply them in either order.
 //!
 //! Let `x_i` be the probability that `i` nodes are informed. Let `B_i` be the distribution of the
 //! number of informed nodes after a round of pulls that starts with `i`. The next round has the
@@ -44,10 +44,10 @@ use crate::protocols::periodic_gossip::Mode;
 #[derive(Clone, PartialEq, Debug)]
 pub struct Lockstep<T> {
     alive: usize,
-    /// A node that pushes; `None` in the mode pull.
+    /// The effect of one node's push; `None` in pull mode.
     push: Option<Sender<T>>,
-    /// The result of a pull, for each number of informed nodes from 0 to all but one. Empty in the
-    /// mode push.
+    /// `pulls[i]` is the outcome of one node's pull while `i` nodes are informed, for `i` in
+    /// `0..alive`. Empty in push mode.
     pulls: Vec<Pull<T>>,
 }
 
@@ -103,11 +103,13 @@ impl<T: Number> Lockstep<T> {
     /// Bounds the expected number of rounds until at least `until` nodes are informed. At most
     /// `rounds` rounds are computed, and fewer if the bounds meet earlier.
     ///
-    /// For each round, let `late` be the probability that fewer than `until` nodes are informed.
-    /// The expectation `E` is the sum of `late` over all rounds. Let `seen` be that sum over the
-    /// earlier rounds. A run that is still unfinished needs at most `E` further rounds on average,
-    /// because a rumor spreads no slower from several nodes than from one. So `E <= seen + late E`,
-    /// and `E` lies between `seen` and `seen / (1 - late)`.
+    /// The expectation `E` is a sum with one term per round: the probability that the run is still
+    /// unfinished, meaning that fewer than `until` nodes are informed. Let `late` be the current
+    /// round's term, and `seen` the sum of the earlier terms.
+    ///
+    /// An unfinished run needs at most `E` further rounds on average, because a rumor spreads no
+    /// slower from several nodes than from one. So `E <= seen + late * E`, and `E` lies between
+    /// `seen` and `seen / (1 - late)`.
     #[must_use]
     pub fn expected_rounds(&self, until: usize, rounds: u32) -> Between<T> {
         let mut seen = T::from(0);
@@ -182,7 +184,7 @@ impl<T: Number> Pull<T> {
     }
 }
 
-/// The products of the first, the first two, the first three … factors, while they exceed 0.
+/// Yields the running product of `factors`, and stops when the product reaches 0.
 fn products<T: Number>(factors: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     let multiply = |product: &mut T, factor| {
         *product = *product * factor;

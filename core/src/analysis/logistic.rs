@@ -30,7 +30,8 @@ impl Logistic {
         1.0 / (1.0 + others * libm::exp(-self.growth() * periods))
     }
 
-    /// The number of periods after which the `share`, between 0 and 1, is informed.
+    /// The number of periods until the fraction `share` of the nodes is informed. `share` lies
+    /// between 0 and 1.
     #[must_use]
     pub fn periods_until(&self, share: f64) -> f64 {
         let others = f64::from(self.size) - 1.0;

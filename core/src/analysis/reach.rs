@@ -4,12 +4,13 @@
 //! acknowledge the message, the sender claims that at least a certain share of the cluster has it.
 //! [`doubt`] is the error probability of this claim:
 //!
-//! - Suppose the claim is that `k` members have the message. It is false as long as only the first
-//!   `k - 1` receivers, or fewer, have the message. A false claim therefore needs nearly the whole
-//!   sample to be among those first receivers. That condition does not depend on time, so counting
-//!   acknowledgements repeatedly does not raise the error probability.
-//! - The sample does not influence the spread, so those `k - 1` members are independent of it. The
-//!   number of sampled members among them is therefore hypergeometric.
+//! - Suppose the claim is that `k` members have the message. Call the first `k - 1` members that
+//!   receive it the *early* members. While the claim is false, only early members can acknowledge.
+//!   So the sender makes a false claim only if nearly the whole sample consists of early members.
+//!   Whether it does is the same at all times, so checking the acknowledgements repeatedly does not
+//!   raise the error probability.
+//! - The sample does not influence how the message spreads, so it is independent of the set of
+//!   early members. The number of early members in the sample is therefore hypergeometric.
 //!
 //! A member that does not acknowledge is *silent*, and counts as lacking the message. Tolerating
 //! silent members needs a larger sample; [`question`] chooses the cheapest combination.
@@ -38,7 +39,8 @@ pub struct SampleSize {
 #[doc(hidden)]
 pub use SampleSize as Question;
 
-/// The probability with which a sample must succeed if all its members have the message.
+/// The required probability that a sample yields enough acknowledgements, given that all sampled
+/// members have the message. Acknowledgements can still be lost in that case.
 ///
 /// A higher value would need larger samples, whereas a failed sample only costs time.
 const SURE: f64 = 0.99;
@@ -144,9 +146,9 @@ pub fn few_are_silent(asked: u32, silent: u32, silence: f64) -> f64 {
 
 /// Members that are drawn one after the other, without repetition.
 struct Drawn<T> {
-    /// The number of members from which they are drawn.
+    /// The size of the population from which the sample is drawn.
     others: u32,
-    /// How many of these have the message.
+    /// How many members of the population have the message.
     informed: u32,
     drawn: u32,
     /// The probabilities that 0, 1, 2, … of the drawn members lack the message.
@@ -200,8 +202,9 @@ mod tests {
         near(few_are_silent(3, 1, 0.5), 0.5);
     }
 
-    /// The table of the documentation: an error probability of 0.1 %, and none or one of the
-    /// members silent. The sender has its message, and is not asked.
+    /// Checks the sample sizes in the manual's table, for an error probability of 0.1 %. Each pair
+    /// gives the sizes that tolerate zero and one silent members. The sender is not sampled, since
+    /// it has its own message.
     #[test]
     fn the_numbers_of_members_to_ask() {
         let table = [

@@ -1,4 +1,5 @@
-//! How many nodes a rumor has reached.
+//! The result type of the exact gossip analyses: a probability distribution over the number of
+//! nodes that a rumor has reached.
 
 use alloc::vec;
 use alloc::vec::Vec;

@@ -11,8 +11,8 @@
 //! - **The flood reaches too few nodes.** A node is *asked* when the query reaches it. In a large
 //!   cluster, the number of asked nodes is close to its [expectation](super::horizon). The first
 //!   hops vary more, however, and all later hops depend on them. So a plan counts only a lower
-//!   bound for each hop, which holds with high probability. A [tenth](SPREAD) of the allowed
-//!   failure probability is reserved for the case that any of these bounds fails.
+//!   bound for each hop, which holds with high probability. These bounds can fail too, so the plan
+//!   spends a [tenth](SPREAD) of the allowed failure probability on them.
 //! - **Too few holders are asked.** The holders are spread uniformly over all nodes but the origin,
 //!   so the number of asked holders is hypergeometric.
 //! - **Hits are lost.** From a distance of `h` hops a hit arrives with probability `(1 - loss)^h`.
@@ -23,24 +23,31 @@
 //! Two lower bounds are computed for each hop, and the greater is used. Both use Chernoff's bound
 //! `P(X <= a) <= exp(-n KL(a/n, p))`, where `X` counts the successes in `n` trials of probability
 //! `p`, and `KL` is the Kullback-Leibler divergence:
-//! - Each sender sends `degree` messages, one after the other. A message is wasted if it is lost,
-//!   or if its target already has the query. Let `known` be the number of nodes that have the query
-//!   from an earlier hop, or from another sender in this hop. The probability of waste is then at
-//!   most `loss + (1 - loss) known / (size - degree)`. This bound is sharp while few nodes have
-//!   been asked.
-//! - Each remaining node is reached with the same probability. If some are reached, others become
-//!   less likely (they are negatively associated: Joag-Dev, Proschan 1983), and the bound holds as
-//!   for independent trials. It is sharp when most nodes are asked.
+//! - Here a trial is one message. Each sender sends `degree` messages, one after the other. A
+//!   message is wasted if it is lost, or if its target already has the query. Let `known` be the
+//!   number of nodes that have the query from an earlier hop, or from another sender in this hop.
+//!   The probability of waste is then at most `loss + (1 - loss) known / (size - degree)`. This
+//!   bound is sharp while few nodes have been asked.
+//! - Here a trial is one node that has not been asked yet. Each such node is reached with the same
+//!   probability. The trials are not independent, since a message that reaches one node cannot
+//!   reach another. But they are negatively associated (Joag-Dev, Proschan 1983), which is enough
+//!   for Chernoff's bound. This bound is sharp when most nodes have been asked.
 //!
-//! Source: our derivation. Assumptions: views are uniform and [one-way](super::horizon::Links), and
-//! do not change during the search; losses are independent; no node refuses a query, and no limit
-//! on hits or results is reached. Views of CYCLON are nearly like this. Their in-degrees are more
-//! even, so floods reach slightly more.
+//! This analysis is our own derivation. It assumes the following:
+//!
+//! - Each node's set of neighbours, its *view*, is uniformly random and
+//!   [one-way](super::horizon::Links), and does not change during the search.
+//! - Losses are independent.
+//! - No node refuses a query, and no limit on hits or results is reached.
+//!
+//! The views that CYCLON maintains come close to these assumptions. Their in-degrees are more even,
+//! so real floods reach slightly more nodes.
 
 use super::horizon::{Flood, Links, Refused};
 use crate::reach;
 
-/// The share of the allowed failures that is reserved for floods that reach too few nodes.
+/// The share of the allowed failure probability that is reserved for floods that reach too few
+/// nodes.
 ///
 /// The bounds depend only on the logarithm of this share, so a greater share would gain little.
 pub const SPREAD: f64 = 0.1;
@@ -262,10 +269,11 @@ pub fn holders(size: u32, replicated: f64) -> u32 {
     rounded.min(size.saturating_sub(1))
 }
 
-/// The smallest number of holders that is at least this share of them.
+/// The number of holders that a search must find to achieve `recall`, rounded up.
 #[must_use]
 pub fn needed(holders: u32, recall: f64) -> u32 {
-    // A share such as 0.9 is not exact in `f64`, and must not require one holder more.
+    // A share such as 0.9 is not exact in `f64`. Without this tolerance, `ceil` could round an
+    // intended whole number up to the next one.
     const ROUNDING: f64 = 1e-9;
     libm::ceil(recall * f64::from(holders) - ROUNDING) as u32
 }
@@ -280,7 +288,7 @@ struct LowerBounds {
     hops: f64,
     /// How many nodes were asked, including the origin.
     asked: f64,
-    /// How many nodes send in the next hop, and to how many each.
+    /// The number of nodes that send in the next hop. Each sends `copies` messages.
     senders: f64,
     copies: f64,
 }
@@ -340,7 +348,7 @@ struct Hits {
     flood: Flood,
     /// The number of nodes that are asked.
     asked: f64,
-    /// How many of these would reach the origin with a hit, on average.
+    /// The expected number of hits that would reach the origin if every asked node sent one.
     expected: f64,
     /// The probability that a hit from the last hop arrives.
     back: f64,

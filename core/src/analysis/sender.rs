@@ -1,4 +1,7 @@
-//! The effect of one node that sends the rumor to its targets.
+//! Computes how one sender changes the distribution of the number of informed nodes.
+//!
+//! A sender passes a rumor to a few random nodes, its *targets*. The analyses in `lockstep` and
+//! `infect_and_die` apply this step once per sender.
 
 use alloc::vec::Vec;
 

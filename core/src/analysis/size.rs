@@ -37,21 +37,27 @@ impl Size {
     }
 }
 
-/// Estimates the cluster size by averaging. `parts` are a node's shares of `unit`, one for each
-/// independent count. The `trim` smallest and the `trim` greatest are discarded. `None` if no count
-/// remains, or a remaining part is 0.
+/// Estimates the cluster size from the result of gossip averaging.
+///
+/// `unit` is the amount that each count spreads over the nodes, and `parts` holds this node's part
+/// in each count. The `trim` smallest and the `trim` greatest parts are discarded. Returns `None`
+/// if no part remains, or if a remaining part is 0.
 ///
 /// In each count, the mean of all nodes' parts is `unit / n`, so `unit / part` estimates `n`. If an
 /// exchange between two nodes is abandoned halfway, the mean shifts, up or down with equal
-/// probability. So each of the `m` counts overestimates with probability 1/2.
+/// probability. So each count overestimates with probability 1/2.
 ///
 /// The interval spans the estimates that remain after trimming. It misses the size only if at most
 /// `trim` estimates lie on one side of the size. That has probability `2 P(B <= trim)`, where `B`
-/// is the number of heads in `m` coin tosses. The magnitude of the errors does not matter.
+/// is the number of heads when one coin is tossed per count. The magnitude of the errors does not
+/// matter.
 ///
-/// Assumptions: counts err independently, and upwards as often as downwards; the parts are close to
-/// their means, which takes about `ln n / 1.19 + 10` periods; participants stay until the end of
-/// the epoch, and newcomers wait for the next one.
+/// The interval assumes the following:
+///
+/// - The counts err independently, and upwards as often as downwards.
+/// - The parts have converged. Each period divides their variance by about `e^1.19`, so convergence
+///   takes about `ln(n) / 1.19 + 10` periods.
+/// - All nodes stay until the end of the epoch, and new nodes wait for the next epoch.
 #[must_use]
 pub fn counted(parts: &[u64], unit: u64, trim: usize) -> Option<Size> {
     let mut parts = parts.to_vec();
@@ -104,10 +110,12 @@ pub const MAX_SAMPLES: u32 = 1 << 16;
 ///
 /// The most likely size is the maximum-likelihood estimate: the `n` for which `Σ_{i<D} i/(n - i)`
 /// equals the number of collisions, where `D` is the number of distinct samples. (The approximation
-/// `samples² / (2 collisions)` is too large by 5 % with 200 collisions in a cluster of 20,000.) The
-/// interval contains every size for which the observed number of collisions lies in neither tail of
-/// its distribution. That distribution is exact (the occupancy of `n` cells by `samples` balls). It
-/// does not matter whether sampling stopped after a fixed number of collisions or of samples.
+/// `samples² / (2 collisions)` is too large by 5 % with 200 collisions in a cluster of 20,000.)
+///
+/// The interval contains every size for which the observed number of collisions lies in neither
+/// tail of its distribution. That distribution is exact (the occupancy of `n` cells by `samples`
+/// balls). It does not matter whether sampling stopped after a fixed number of collisions or of
+/// samples.
 ///
 /// Assumptions: samples are independent, and uniform among all nodes. If some nodes are drawn more
 /// often, there are more collisions, and the estimate is too small. The relative error is about
@@ -151,8 +159,8 @@ fn at_most(collisions: u32, samples: u32, size: u64) -> f64 {
     chances.iter().sum::<f64>().min(1.0)
 }
 
-/// The first size from `from` on for which `will_do` is true. It must be true for all larger ones,
-/// too.
+/// Finds the smallest size of at least `from` that satisfies `will_do`, by binary search. All
+/// larger sizes must satisfy `will_do` too.
 fn first(from: u64, will_do: impl Fn(u64) -> bool) -> u64 {
     let mut above = from;
     while !will_do(above) && above < LARGEST {
@@ -166,8 +174,8 @@ fn first(from: u64, will_do: impl Fn(u64) -> bool) -> u64 {
     low
 }
 
-/// The last size from `from` on for which `will_do` is true. It must be true for all smaller ones,
-/// too.
+/// Finds the largest size of at least `from` that satisfies `will_do`, by binary search. All
+/// smaller sizes must satisfy `will_do` too.
 fn last(from: u64, will_do: impl Fn(u64) -> bool) -> u64 {
     first(from, |size| !will_do(size)).saturating_sub(1).max(from)
 }
@@ -200,7 +208,8 @@ mod tests {
     fn equal_counts_give_a_single_size_with_the_confidence_of_their_number() {
         let size = counted(&[250; 8], 1000, 1).expect("enough counts");
         assert_eq!((size.low, size.likely, size.high), (4, 4.0, Some(4)));
-        // 1 - 2 (1 + 8) / 256
+        // Of the 256 outcomes of 8 coin tosses, 1 + 8 have at most one head. So the confidence is
+        // 1 - 2 * 9 / 256.
         assert!((size.confidence - 0.929_687_5).abs() < 1e-12);
         assert_eq!(counted(&[3, 300, 301, 400], 1000, 1).map(|size| size.low), Some(3));
         let high = counted(&[3, 300, 301, 400], 1000, 1).and_then(|size| size.high);
@@ -241,9 +250,10 @@ mod tests {
     #[test]
     fn the_most_likely_size_is_the_maximum_likelihood_estimate() {
         let size = sampled(3, 1, 0.9).expect("samples");
-        // 1/(n - 1) = 1
+        // With two distinct samples and one collision, the estimate n solves 1 / (n - 1) = 1.
         assert!((size.likely - 2.0).abs() < 1e-6);
-        // If two samples are equal, the most likely cluster has one node.
+        // With only one distinct sample, the likelihood equation has no solution. The search then
+        // ends at its lower limit, 0.
         assert!((sampled(2, 1, 0.9).expect("samples").likely).abs() < 1e-6);
     }
 

@@ -1,8 +1,9 @@
 //! Joining a partial-view overlay: the join of CYCLON (Voulgaris, Gavidia, van Steen 2005).
 //!
-//! A joining node starts random walks from its seed. The node at the end of each walk *adopts* it:
-//! it replaces one of its neighbours with the joining node, and sends the replaced neighbour to the
-//! joining node:
+//! In a partial-view overlay, each node knows only a few neighbours, its *view*. A joining node
+//! starts random walks from its *seed*, a configured address. The node at the end of each walk
+//! *adopts* the joining node: the adopter replaces one of its neighbours with the joining node, and
+//! hands over the replaced neighbour.
 //!
 //! ```text
 //! when a walk finds the node `adopter`:
@@ -89,8 +90,8 @@ pub struct Request<P: Peer>(pub P);
 pub enum Notice<P: Peer> {
     /// A node has replied with this neighbour.
     Found(P),
-    /// No neighbour was received. The walk ended at the local node, or the node that it found had
-    /// no neighbour to offer or did not reply.
+    /// The request has yielded no neighbour. For example, the walk ended at the local node, or the
+    /// adopter had no neighbour to offer or did not reply.
     NotFound,
     /// A message was rejected.
     Refused {

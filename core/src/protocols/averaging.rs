@@ -65,7 +65,7 @@ pub struct Averaging<P: Peer> {
 #[serde(bound = "")]
 enum Stage<P: Peer> {
     /// The node begins epoch `next` after `periods` more periods. `next` is `None` if the node has
-    /// not heard of any epoch.
+    /// not heard of any epoch; it then begins epoch 0.
     Waits { next: Option<u32>, periods: u16 },
     /// The node takes part in an epoch.
     TakesPart(Part<P>),

@@ -1,7 +1,8 @@
 //! CYCLON peer sampling (Voulgaris, Gavidia, van Steen 2005).
 //!
-//! Nodes periodically shuffle entries of their partial views. This keeps each view a random sample
-//! of the cluster, and removes links to failed nodes. Other layers draw their peers from the view.
+//! Each node knows a few neighbours, its *partial view*, and periodically swaps some entries of
+//! that view with a neighbour (a *shuffle*). This keeps each view a random sample of the cluster,
+//! and removes links to failed nodes. Other layers draw their peers from the view.
 //!
 //! The listing is Algorithm 8 of the paper "The Art of Programming Gossip-based Systems". `p` is
 //! this node, `q` is its partner, and `ℓ` is the number of entries to exchange. `new` holds the
@@ -26,8 +27,9 @@
 //! 29:       removeNeighbor(ni)
 //! ```
 //!
-//! The listing differs from the published CYCLON: it sends back the entries that it has received,
-//! and its views grow. This file implements what Voulgaris et al. describe:
+//! The listing differs from the published CYCLON in two ways: the partner sends back the very
+//! entries that it has received, and views can grow. This file implements what Voulgaris et al.
+//! describe:
 //! - Each entry has an age in periods. In [`Mode::Enhanced`] the partner is the oldest neighbour,
 //!   with ties broken at random. In [`Mode::Simple`] it is a random neighbour, as in line 6, and
 //!   all ages are 0.
@@ -35,8 +37,8 @@
 //! - Received entries first fill the free slots of the view. Further ones replace the entries that
 //!   this node sent. So a view never shrinks in an exchange, and never exceeds its capacity.
 //!   Entries for the node itself and for known peers are skipped.
-//! - The initiator replaces its entry for the partner before any other. The partner adds the
-//!   initiator, so the link `p → q` becomes `q → p`.
+//! - When the initiator has to make room for received entries, it drops its entry for the partner
+//!   first. The partner adds the initiator, so the link `p → q` becomes `q → p`.
 //! - A reply resets the partner's age to 0. Otherwise a partner that stays in the view would remain
 //!   the oldest, and be chosen again.
 //! - A partner that has not replied by the next period is removed. This removes failed neighbours,
@@ -51,8 +53,9 @@
 //!   rejected.
 //! - The entries to replace are chosen at random, never by their order. If the received entries do
 //!   not all fit, the ones to keep are chosen at random too.
-//! - A reply does not contain the initiator. Seed addresses without an epoch are not passed on,
-//!   since no node may be running there.
+//! - A reply never contains an entry for the initiator.
+//! - A *seed*, a configured address for joining, is not passed on until a node has answered from
+//!   it. Until then, the address may be unused.
 //! - A received entry never replaces a neighbour with the same address and another epoch, since
 //!   second-hand information may be stale or forged.
 
@@ -280,7 +283,9 @@ impl<P: Peer> Cyclon<P> {
     }
 
     /// Adds received entries to the view. If the view is full, evicts the peers in `first`, and
-    /// then the peers in `given`.
+    /// then the peers in `given`, which this node has sent to its partner.
+    ///
+    /// For the initiator of the exchange, `first` holds the partner. Otherwise it is empty.
     fn add_received(
         &mut self,
         context: &mut Context<'_, P, Self>,

@@ -1,5 +1,6 @@
-//! Supplies a configured cluster size to other protocols. It replaces size estimation
-//! (`ApproximateSystemSize()` in their pseudo-code) when the size is known in advance.
+//! Supplies a configured cluster size to other protocols, for example to compute a fanout.
+//!
+//! This layer takes the place of a size estimator when the size is known in advance.
 
 use serde::{Deserialize, Serialize};
 

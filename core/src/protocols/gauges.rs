@@ -103,9 +103,11 @@ impl<P: Peer> Gauges<P> {
         self.collections.len() < self.settings.collections as usize
     }
 
-    /// Whether this node may start a collection for a parent. There are twice as many slots as the
-    /// local application may fill, and a parent must hold fewer slots than are still free. So
-    /// neither the application nor one parent can make this node look silent to the other members.
+    /// Whether this node may start a collection on behalf of `parent`.
+    ///
+    /// A node that refuses a collection is reported as silent, so no single requester may use up
+    /// all slots. The local application can fill at most half of them. A parent gets another slot
+    /// only while it holds fewer slots than are still free.
     fn can_serve(&self, parent: P) -> bool {
         let parents = self.collections.values().filter_map(|it| it.parent);
         let held = parents.filter(|(it, _)| *it == parent).count();

@@ -3,10 +3,14 @@
 //! The member list determines each shard's *owner*. The node that currently serves the shard is its
 //! *holder*. If the two differ, the holder transfers the shard to the owner.
 //!
-//! The *participants* are the members that share a set of shards, and each node has its own *list*
-//! of them. A participant *drains* by giving all its shards away. The application *releases* a
-//! shard by ceasing to serve it and returning its state. A *window* limits the unacknowledged bytes
-//! per receiver. A *check* asks all participants which shards may still reach this node.
+//! The pseudo-code uses these terms:
+//!
+//! - The *participants* are the members that share a set of shards. Each node has its own *list* of
+//!   them. The list has a *fingerprint* (a hash), and a *version* that grows with each change.
+//! - A participant *drains* by giving all its shards away.
+//! - The application *releases* a shard by ceasing to serve it and returning its state.
+//! - A *window* limits the unacknowledged bytes per receiver.
+//! - In a *check*, a node (the *asker*) asks all participants which shards may still reach it.
 //!
 //! ```text
 //! while this node holds shards that node q owns: send(OFFER, shards) to q, and keep serving them
@@ -200,8 +204,9 @@ impl<P: Peer> Handover<P> {
     /// Ends the transfers to receivers that are no longer listed.
     fn take_back(&mut self, context: &mut Cx<'_, P>) {
         let gone = self.outbound.iter_mut().filter(|(to, _)| !self.view.others.contains(to));
-        // Skip a shard if the application is releasing a second copy of it, because it cannot merge
-        // a state meanwhile. `on_released` calls this function again afterwards.
+        // The application may hold a second copy of a shard that this node is sending. While it
+        // releases that copy, it cannot merge the returned state, so skip the shard for now.
+        // `on_released` calls this function again afterwards.
         let states = gone.flat_map(|(_, it)| it.cancel(|it| !self.releasing.contains_key(&it)));
         for (shard, state) in Vec::from_iter(states) {
             self.accept(context, shard, state, Origin::Returned);
@@ -264,7 +269,9 @@ impl<P: Peer> Handover<P> {
     /// Asks the application to release requested shards. Nobody serves a released shard until it
     /// arrives, so shards are released only while their receiver's window has capacity.
     ///
-    /// Each admitted receiver gets `at_least` new releases, even beyond the limit of the pacing.
+    /// `Pacing` decides which receivers get shards now, and how many. Each of those receivers gets
+    /// `at_least` further releases, even if that exceeds the paced number. `settings.releases`
+    /// remains a hard limit.
     fn release(&mut self, context: &mut Cx<'_, P>, at_least: u32) {
         let (limit, most) = (self.pacing.limit(&self.settings), self.settings.releases);
         let full = self.outbound.iter().filter(|(_, it)| it.is_full(&self.settings)).map(|it| it.0);
@@ -351,7 +358,8 @@ impl<P: Peer> Handover<P> {
         }
     }
 
-    /// The participants that have not answered the check, or have named a shard.
+    /// The participants that the check must ask again. They have either not answered, or have named
+    /// a shard that may still reach this node.
     fn unclear(&self) -> impl Iterator<Item = P> {
         self.view.others.iter().copied().filter(|it| !self.check.is_clear(it))
     }
@@ -434,7 +442,8 @@ impl<P: Peer> Handover<P> {
         if !self.needs_check() {
             self.check.forget();
         }
-        // Links and sizes may have changed by the time that shards move again.
+        // Forget the chosen relays and the expected state size once all transfers are done. Both
+        // may be outdated by the time that shards move again.
         if is_idle && self.releasing.is_empty() {
             (self.routes, self.pacing) = (Routes::direct(), Pacing::new(&self.settings));
         }

@@ -19,8 +19,8 @@
 //!                                                      retire one of the old keys
 //! ```
 //!
-//! So a step begins when every member has confirmed the one before. The coordinator keeps no state
-//! between steps: it can stop at any time, and any other node can continue. Several nodes may
+//! So a step begins when every member has confirmed the previous step. The coordinator keeps no
+//! state between steps: it can stop at any time, and any other node can continue. Several nodes may
 //! coordinate at once, provided that they advance to the same key.
 //!
 //! The protocol knows keys only by their [`KeyId`], so its state, messages and notices hold no
@@ -29,7 +29,7 @@
 //! - It fills in [`MemberKeys::outdated`], the number of sessions that still use an old key.
 //! - It sends the messages only within encrypted sessions.
 //!
-//! A tick is a millisecond.
+//! The timeouts in this module assume that one unit of `Ticks` is a millisecond.
 
 mod coordinator;
 mod messages;

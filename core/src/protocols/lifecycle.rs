@@ -23,11 +23,11 @@
 //!   finish joining if there is something to flush; flush; announce the departure ▷ leaving
 //! ```
 //!
-//! This state machine runs next to the membership protocol, and its neighbourhood consists of the
-//! live members. It never changes the member list directly: [requests](Request) tell it about the
-//! list, and its [notices](Notice) tell the list what to do. Messages and timers only record what
-//! has happened. Decisions are made on [`Request::Continue`], which the caller sends after the
-//! member list has also handled the input.
+//! This state machine runs next to the membership protocol, and sees the live members as its
+//! *neighbourhood* (`view` in the code). It never changes the member list directly:
+//! [requests](Request) tell it about the list, and its [notices](Notice) tell the list what to do.
+//! Messages and timers only record what has happened. Decisions are made on [`Request::Continue`],
+//! which the caller sends after the member list has also handled the input.
 //!
 //! Two further state machines start once the node has joined: [`Synchronization`] fetches the first
 //! copy of the replicated map, and [`History`] finds which broadcasts predate the node.
@@ -68,9 +68,11 @@ pub use crate::protocols::lifecycle::synchronization::Synchronization;
 /// belong to one cluster. A peer that knows none of eight seeds is unlikely to know the rest.
 const MAX_INQUIRIES: usize = 8;
 
-/// The default for [`Settings::founding`], in probe intervals. When a seed restarts, its running
-/// cluster first declares it failed, and then retries its address. The default is twice the time
-/// that this takes.
+/// The default for [`Settings::founding`], in probe intervals.
+///
+/// A restarted seed should not found a new cluster before its old cluster has found it. The old
+/// cluster first declares the seed failed, and then retries its address. The default is twice the
+/// time that these two steps take.
 pub const FOUNDING_INTERVALS: u8 = 30;
 
 /// The life cycle of one node.
@@ -93,7 +95,8 @@ pub struct Lifecycle<P: Peer> {
     pub namesakes: Namesakes<P>,
     /// The progress of joining.
     pub joining: Joining<P>,
-    /// The progress of refreshing the member list after a pause, by the same steps as joining.
+    /// The progress of refreshing the member list after this process was suspended (a *pause*).
+    /// Refreshing takes the same steps as joining.
     refreshing: Option<Joining<P>>,
     /// The progress of leaving.
     pub leaving: Leaving<P>,
@@ -199,8 +202,9 @@ impl<P: Peer> Lifecycle<P> {
 
     /// Whether the node is in its startup period, and has not found a cluster.
     ///
-    /// The founder of an overlay cannot tell whether it has found a cluster, because its neighbours
-    /// may all be clients. It therefore counts as starting for the whole period.
+    /// An overlay node without seeds cannot tell whether it has reached a cluster, because its
+    /// neighbours may all be clients rather than members. It therefore counts as starting for the
+    /// whole period.
     fn is_starting(&self) -> bool {
         let is_unaware = self.settings.role == Role::Overlay && self.seeds.is_founder();
         (is_unaware || !self.joining.is_done()) && self.seeds.has_just_started()
@@ -223,7 +227,8 @@ impl<P: Peer> Lifecycle<P> {
             Stage::Stranded
         };
         let Settings { expected_size, started, .. } = self.settings;
-        // A digest of 0 withholds this node's consent to found a cluster together.
+        // Waiting nodes found a cluster together once they all report the same digest. No list has
+        // the digest 0, so reporting 0 withholds this node's consent.
         let withholds_consent = stage == Stage::Waiting && !self.may_cofound(view);
         Status {
             stage,
@@ -233,9 +238,11 @@ impl<P: Peer> Lifecycle<P> {
         }
     }
 
-    /// Whether the node has met a seed or a remembered member. This stays true if the seed stops
-    /// while both are waiting to found a cluster. That seed has already shown that it belonged to
-    /// no cluster.
+    /// Whether the node has met a seed or a remembered member.
+    ///
+    /// Once the node has begun waiting to found a cluster with a seed, the result stays true even
+    /// if that seed stops. The seed has already reported that it belongs to no cluster, so there is
+    /// no need to reach it again.
     fn has_reached_seed(&self, view: &Neighborhood<P>) -> bool {
         self.seeds.has_reached_one(view)
             || self.remembered.has_met_one()
@@ -320,7 +327,8 @@ impl<P: Peer> Lifecycle<P> {
     ///
     /// The membership protocol is too slow in two cases:
     /// - It has lengthened its intervals after failed probes (Lifeguard).
-    /// - It started before the seeds' names were resolved, and so tries only one seed per period.
+    /// - It started without seeds, because their host names were not resolved yet. It then
+    ///   considers its member list complete, and tries only one seed per period.
     fn retry_seeds(&mut self, context: &mut Context<'_, P, Self>) {
         let is_slowed =
             self.list.is_slowed || self.list.is_complete && is_alone(context.neighborhood());
@@ -347,8 +355,9 @@ impl<P: Peer> Lifecycle<P> {
         match recipient.evidence_for(recall) {
             Evidence::Enough => context.notify(Notice::Accepted { as_complete: false }),
             Evidence::Against => context.notify(Notice::OtherCluster(from)),
-            // Early builds of 0.1.0 send no name and answer no inquiry. Accept their recalls, but
-            // only after the startup period.
+            // A recall without a name comes from an early build of 0.1.0. Such a build does not
+            // answer `Inquiry`, so no further evidence can be obtained. Accept the recall anyway,
+            // but only after the startup period.
             Evidence::Open if recall.name.is_none() && self.seeds.has_just_started() => {}
             Evidence::Open if recall.name.is_none() => {
                 context.notify(Notice::Accepted { as_complete: false });
@@ -368,7 +377,7 @@ impl<P: Peer> Lifecycle<P> {
     }
 }
 
-/// The view, without seeds that have not answered.
+/// The other live members: all peers in `view`, except seed addresses that have not answered yet.
 pub fn members<P: Peer>(view: &Neighborhood<P>) -> impl Iterator<Item = P> {
     view.peers().iter().copied().filter(|peer| !peer.is_contact())
 }
@@ -472,7 +481,9 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 if !self.joining.is_done() && self.leaving.allows_joining() {
                     self.continue_joining(context);
                     if self.joining.is_done() {
-                        // Joining restarts a flush in progress, so `work` is out of date.
+                        // If the node is leaving, its flush must start over with the members that
+                        // it has just joined. `work` describes the old flush, so return without
+                        // using it.
                         self.leaving.await_members(context);
                         return context.notify(Notice::Joined);
                     }

@@ -50,9 +50,10 @@
 //!   enters each zone, such as a data centre, only once.
 //! - **The floor** ensures that a new write has a higher stamp than any tombstone that its node has
 //!   purged. Digests carry the floor, so all replicas purge the same tombstones without a pass.
-//! - **A writer can *retract* its own value.** It writes a tombstone with the same stamp as the
-//!   value, so the tombstone ranks immediately above the value. Any other node's write that beats
-//!   the value thus beats the tombstone too. An ordinary delete has no such guarantee.
+//! - **A writer can *retract* its own value**, which deletes that version and no newer one. The
+//!   writer issues a tombstone with the value's stamp, so the tombstone ranks immediately above the
+//!   value. If another node's write beats the value, it thus beats the tombstone too. An ordinary
+//!   delete takes a new stamp, and so may override such a write.
 //! - **Restarts, restored backups and cloned disks** need no special handling, because a node never
 //!   reuses a writer id. A [`Replica`] must be stored atomically, though. If a seen dot were stored
 //!   without its entry, the dot would be dead, and the entry would be deleted everywhere.
@@ -310,8 +311,11 @@ impl<P: Peer> Map<P> {
         self.pass.is_some() || self.backoff > 0
     }
 
-    /// Builds this replica's digest. A full replica always lags, so nobody would pull its writes.
-    /// It therefore claims the maximum `seen`, which asks the receiver to pull.
+    /// Builds this replica's digest.
+    ///
+    /// Normally the replica with fewer seen dots pulls. A full replica has always seen fewer dots
+    /// than its peers, so no peer would pull its writes. It therefore reports `u64::MAX` dots,
+    /// which makes the receiver pull.
     fn digest(&self, is_reply: bool) -> Digest {
         Digest {
             fingerprint: self.replica.fingerprint(),
@@ -332,8 +336,9 @@ impl<P: Peer> Map<P> {
 
     /// Compares digests, and starts a pass if needed (lines 12 to 14).
     ///
-    /// Only the replica that is behind pulls, since the other would learn little. A node that
-    /// writes constantly never looks behind, so it also pulls after `timeout` differing digests.
+    /// Only the replica that has seen fewer dots pulls, since the other replica would learn little.
+    /// But a node that writes constantly may always have more dots, and still lack entries. So a
+    /// node also pulls once it has ignored `settings.timeout` differing digests.
     fn on_digest(&mut self, context: &mut Context<'_, P, Self>, from: P, theirs: Digest) {
         self.replica.raise_floor(theirs.floor);
         self.purge_tombstones(context);
@@ -428,7 +433,8 @@ impl<P: Peer> Protocol<P> for Map<P> {
                 }
             }
             Request::Compare(peer) if !self.is_busy() => {
-                // An explicit comparison must not be postponed by incoming bulk writes.
+                // `on_digest` postpones passes while bulk writes arrive, until `declined` reaches
+                // the timeout. An explicit comparison must not wait that long.
                 if self.relaying.is_receiving {
                     self.declined = self.settings.timeout;
                 }

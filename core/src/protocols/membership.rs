@@ -3,9 +3,12 @@
 //!
 //! A *record* is a membership update: a member, its state, and its *incarnation*, a counter that
 //! the member raises to refute a suspicion. An *epoch* distinguishes successive processes at one
-//! address. `Take` merges a record into the list, `Learn` queues it for gossip, and `Compare`
-//! checks whether the sender `q` has a different list. ASK requests a copy of a list, which arrives
-//! in *pages*. Single words on the right name submodules.
+//! address. A *seed* is a configured address through which a node joins. The *neighbourhood* is the
+//! set of peers that the other protocols of this node talk to.
+//!
+//! Below, `Take` merges a record into the list, `Learn` queues it for gossip, and `Compare` checks
+//! whether the sender `q` has a different list. ASK requests a copy of a list, which arrives in
+//! *pages*. Single words on the right name submodules.
 //!
 //! ```text
 //!  1: every period
@@ -29,12 +32,13 @@
 //! Each component is a small state machine in its own module, with its pseudo-code: [`probing`],
 //! [`suspicion`], [`local_health`], [`buddy`], [`news`] (dissemination of membership updates),
 //! [`exchange`] (list synchronisation) and [`contacts`] (seeds). This module connects them through
-//! the member list, [`members`]. They are not layers of a stack, since one message carries data of
-//! several of them. A period is one probe interval.
+//! the member list, [`members`]. The components are not separate protocols, since one message
+//! carries data for several of them. A period is one probe interval.
 //!
 //! **The neighbourhood mirrors the member list**: its peers are the members that are alive or
-//! suspected, and its capacity limits the list. After a step that changes many members, it catches
-//! up over several steps.
+//! suspected, and its capacity limits the list. Only a limited number of neighbours can change per
+//! *step* (the handling of one message, timer or request). So after a large change to the list, the
+//! neighbourhood needs several steps to catch up.
 //!
 //! Rules that the papers leave open:
 //! - A message alone does not make its sender a member, since the message may be stale. The
@@ -47,14 +51,16 @@
 //!   that all others have failed.
 //! - When a partition heals, each side has declared the other failed. So a node that hears of a
 //!   failure only suspects the member, and tells it at once so that it can refute. The node accepts
-//!   the failure directly only if its own suspicion of that member is about to expire. A node in a
-//!   minority gossips no failures.
-//! - A node also runs a second failure detector, the roll call, for mass outages. The roll call
-//!   passes in its verdicts as messages in which a member reports *itself* as suspected or failed.
-//!   Real members never send such records, so they are treated as local decisions.
-//! - If two running nodes have the same address, each claims it until both know of the conflict.
-//!   The newer node then stays on the list. The older node returns once the newer one has failed or
-//!   left.
+//!   the failure directly only if its own suspicion of that member is about to expire.
+//! - A node that lists more failed than live members may be cut off itself, so it gossips no
+//!   failures.
+//! - A node also runs a second failure detector for mass outages, the *roll call*. To report member
+//!   `m` as suspected or failed, the roll call injects a message that appears to come from `m`
+//!   itself. A real member never accuses itself, so this protocol recognises such a record, and
+//!   treats it as this node's own finding.
+//! - If two running nodes have the same address, each raises its incarnation to displace the other
+//!   from the list, until both know of the conflict. The newer node then stays on the list. The
+//!   older node returns once the newer one has failed or left.
 //! - A forged record can carry the maximum incarnation. The member then has no higher number with
 //!   which to refute it. So at that incarnation, a node ignores suspicions from other nodes. If the
 //!   member itself says that it is alive, the node believes it.
@@ -124,19 +130,21 @@ pub struct Membership<P: Peer> {
     is_beating: bool,
     /// Whether the list was found to be full, and reported as such, in this period.
     is_full: bool,
-    /// How often this node has claimed its address from a later node at the same address.
+    /// How often this node has raised its incarnation to displace a newer node with the same
+    /// address.
     claims: u8,
     seen: Seen,
 }
 
-/// At which address others see this node.
+/// Whether other nodes see this node at its advertised address. Behind NAT, they may not.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Seen {
     /// Others see this node at its own address, as far as it knows.
     Here,
     /// Others see this node at another address, so they cannot list it.
     Elsewhere,
-    /// Some see this node at another address. Others have pinged it since, so they list it.
+    /// Some nodes see this node at another address. But a member has pinged it since, so at least
+    /// that member lists it.
     Both,
 }
 
@@ -232,13 +240,13 @@ impl<P: Peer> Membership<P> {
         !self.changes.is_empty()
     }
 
-    /// The revision of the list, once the neighbourhood mirrors it.
+    /// The list's change counter, or `None` while the neighbourhood lags behind the list.
     pub(crate) fn revision(&self) -> Option<members::Revision> {
         (!self.is_ahead()).then(|| self.members.revision())
     }
 
-    /// Whether the relays of an unanswered probe seem unreachable too: at least half of them did
-    /// not reply.
+    /// Whether an unanswered probe suggests a wider outage. That is the case if at least half of
+    /// its *relays*, the members that were asked to ping the target, did not reply either.
     pub(crate) fn lacks_relays(&self) -> bool {
         self.probing.lacks_relays()
     }
@@ -436,8 +444,10 @@ impl<P: Peer> Membership<P> {
 }
 
 /// Whether this record shows that its sender sees this node at a different address, as with NAT.
-/// The sender has no entry for that address. So it replies with a placeholder record (failed,
-/// incarnation 0), which asks this node to introduce itself (line 14).
+///
+/// The sender has no entry for the address that it sees. A node answers any unknown peer with a
+/// placeholder record about that peer: failed, at incarnation 0 (line 14). This function recognises
+/// such a placeholder about this node's translated address.
 fn is_oneself_elsewhere<P: Peer>(me: &P, record: &Record<P>) -> bool {
     record.incarnation == 0 && record.state == State::Failed && me.can_appear_as(&record.peer)
 }
@@ -599,7 +609,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         let (incarnation, version, most) = (own.incarnation, own.version, u32::MAX / 2);
         match request {
             Request::Describe(profile) if profile == own.profile => {
-                // Without a digest, so that the receivers do not all copy this list.
+                // The profile is unchanged, so only announce it again. Omit the digest: if it
+                // differed from theirs, all receivers would copy this node's list.
                 let records = self.introduction(&me);
                 let announcement = Message { kind: Kind::News, digest: 0, records };
                 context.send_to_neighbors(announcement, MAX_FANOUT);
@@ -644,7 +655,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
 
     fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
         let Settings { period, pause, .. } = self.settings;
-        // Members retry a lost seed or a failed member within this time.
+        // This node may be a restarted member. Its former cluster retries lost seeds and failed
+        // members at least every `pause` periods, so it may still find this node.
         let has_just_started = uptime.0 / period.0.max(1) <= pause.into();
         if has_just_started && self.members().len() <= 1 {
             return Some(Uncertainty::JustStarted);

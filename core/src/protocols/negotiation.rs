@@ -1,8 +1,9 @@
 //! Lets members tell each other which application protocols they run (*host*).
 //!
 //! A node's *table* lists its protocols. Protocols can stop but cannot be added, so the table's
-//! length serves as its version. A member is *aware* once it has acknowledged this node's current
-//! table. Below, `theirs` is the table of member `q`, and `|t|` is the length of table `t`.
+//! length serves as its version: a shorter table is newer. A member is *aware* once it has
+//! acknowledged this node's current table. Below, `theirs` is the table of member `q`, and `|t|` is
+//! the length of table `t`.
 //!
 //! ```text
 //! when a member q comes up, when the table shrinks, and then in every period until q is aware

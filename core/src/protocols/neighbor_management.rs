@@ -45,10 +45,10 @@
 //! - *Failed peers* are remembered by the view ([`Neighborhood`](crate::Neighborhood)). One of them
 //!   is pinged in each period, which heals partitions. The peer may have restarted, so the ping is
 //!   addressed to any *epoch*, that is, to whichever process now has the address.
-//! - *Former neighbours* (`acquaintances`) left the view without failing. The peer sampling layer
-//!   regularly swaps view entries with other nodes (a *shuffle*), and so *hands over* healthy
-//!   neighbours. One of them is pinged when the view is empty or searches keep failing. Otherwise
-//!   an attacker could isolate a node by replacing all its neighbours with fake ones.
+//! - *Former neighbours* (`acquaintances`) left the view without failing. This happens all the
+//!   time, because the peer sampling layer swaps view entries with other nodes (a *shuffle*). One
+//!   former neighbour is pinged when the view is empty or searches keep failing. Otherwise an
+//!   attacker could isolate a node by replacing all its neighbours with fake ones.
 //!
 //! Each such peer that replies becomes a neighbour, and replaces another one if the view is full.
 
@@ -76,7 +76,8 @@ pub struct NeighborManagement<P: Peer> {
     searches: u8,
     /// For how many periods neighbours have been missing although searches ran.
     in_vain: u8,
-    /// The latest former neighbours that had replied and were handed over, in order.
+    /// The latest former neighbours, oldest first. Each had answered a ping, and left the view
+    /// without failing.
     acquaintances: Vec<P>,
     /// The non-neighbours that were pinged in this period: a failed peer, a seed and a former
     /// neighbour.
@@ -176,8 +177,8 @@ pub enum Refusal {
     /// The sender is leaving, but is not a neighbour and has not pinged this node.
     #[error("it leaves, but it is no neighbour")]
     NoNeighbor,
-    /// More nodes ping this one than [`Settings::watchers`]. They get a pong, but are not notified
-    /// when it leaves.
+    /// More than [`Settings::watchers`] nodes ping this node. The excess nodes get a pong, but will
+    /// not be notified when this node leaves.
     #[error("too many processes ping this one")]
     TooManyWatchers,
     /// A later epoch of the sender is known: it has restarted since.
@@ -289,7 +290,8 @@ impl<P: Peer> NeighborManagement<P> {
         self.watchers.len()
     }
 
-    /// The latest former neighbours that had replied and were handed over, in order.
+    /// The latest former neighbours, oldest first. Each had answered a ping, and left the view
+    /// without failing.
     #[must_use]
     pub fn acquaintances(&self) -> &[P] {
         &self.acquaintances
@@ -358,7 +360,7 @@ impl<P: Peer> NeighborManagement<P> {
         Ok(())
     }
 
-    /// `addNeighbor(n)`, if neighbours are missing.
+    /// Adds `peer` to the view if the view has fewer than `degree` neighbours (line 23).
     fn add_if_missing(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         if self.missing(context) > 0 && context.add_neighbor(peer).is_ok() {
             self.in_vain = 0;
@@ -421,8 +423,8 @@ impl<P: Peer> NeighborManagement<P> {
         self.ping_one_of(context, &failed);
     }
 
-    /// Pings a former neighbour if the view is empty or searches keep failing. All current
-    /// neighbours may be fake.
+    /// Pings a former neighbour if the view is empty or searches keep failing. This is a way back
+    /// to the cluster if an attacker has filled the view with fake peers.
     fn ping_an_acquaintance(&mut self, context: &mut Context<'_, P, Self>) {
         if self.searches_fail() || context.neighborhood().peers().is_empty() {
             let acquaintances = core::mem::take(&mut self.acquaintances);
@@ -431,7 +433,7 @@ impl<P: Peer> NeighborManagement<P> {
         }
     }
 
-    /// Remembers a neighbour that was handed over or replaced, unless it has failed, left or
+    /// Remembers a peer that was removed from the view, unless the peer has failed, left or
     /// restarted.
     fn remember_acquaintance(&mut self, context: &Context<'_, P, Self>, gone: P) {
         let view = context.neighborhood();

@@ -28,16 +28,17 @@
 //!
 //! - **Bundles.** On a path with a large [MTU](mtu), line 2 joins several new chunks into one packet,
 //!   a *bundle*. Chunks are always retransmitted singly, so they still arrive if the MTU shrinks.
-//! - **The model checker covers** this module, with its [frames](fragment). A node calls it from
-//!   `transport::path`. The suites `path-*` call the same methods, with abstract timers, a fixed
-//!   window and fewer probes.
-//! - **It does not cover** the lengths of timeouts, congestion control, pacing, how messages are
-//!   queued and packed, black hole detection, `WINDOW`, the wire format, and the node's table of
-//!   paths.
+//! - **The model checker covers** this module and the [fragmentation](fragment) of large messages.
+//!   In a real node, `transport::path` drives this code. The model checker's `path-*` suites call
+//!   the same methods, but with abstract timers, a fixed window and fewer probes.
+//! - **The model checker does not cover** the lengths of timeouts, congestion control, pacing, how
+//!   messages are queued and packed, black hole detection, `WINDOW`, the wire format, and the
+//!   node's table of paths.
 //! - **Discarding a path's state.** A sender may discard an idle path. Its next path to that peer
 //!   must continue with higher chunk numbers. A receiver may discard a path once no chunk is in
-//!   flight or being retransmitted. If it does so earlier, a chunk can arrive twice, or be lost
-//!   without being counted. A restarted node has lost this state, so it must use a new peer id.
+//!   flight or being retransmitted. If the receiver discards the path earlier, a chunk can be
+//!   delivered twice, or be lost without being counted as dropped. A restarted node has lost this
+//!   state, so it must use a new peer id.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -63,8 +64,8 @@ pub(crate) use packet::OVERHEAD;
 pub use packet::{Ack, Data, Packet};
 use packet::{Chunk, MAX_SPAN, RANGES, varint_len};
 
-/// The send window, in chunks from the first unacknowledged one. It is large enough for the flow
-/// control credit of four broadcast streams.
+/// The send window: how far the sender may run ahead of its first unacknowledged chunk, in chunks.
+/// It is large enough for four broadcast streams that each use their whole flow control window.
 const WINDOW: u64 = 1024;
 
 /// The threshold for detecting an MTU black hole: a path that drops large datagrams but delivers
@@ -75,10 +76,12 @@ const BLACK_HOLE: u8 = 12;
 /// A chunk length that fits the MTU of any path.
 pub(crate) const SMALL: usize = 400;
 
-/// The serial of a packet, and its chunk unless it is a ping.
+/// A packet to send: its serial and its chunk. A packet without a chunk is a *ping*, which only
+/// asks for an acknowledgement.
 type Transmission = (u64, Option<Data>);
 
-/// The sending end. `T` is the time of a transmission, which it only stores for the caller.
+/// The sending end of a path. `T` is the caller's type for send times, which this buffer stores but
+/// never interprets.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct SendBuffer<T> {
     /// What is left of a message that is sent in fragments.
@@ -94,8 +97,9 @@ pub struct SendBuffer<T> {
 
     /// The serial of the next transmission.
     serial: u64,
-    /// The highest echoed serial, and the chunk number at which that acknowledgement's report ends.
-    /// A chunk is overtaken if it was sent before that serial and lies within the report.
+    /// The pair `(echo, end)` from the acknowledgement with the highest echoed serial. That
+    /// acknowledgement says nothing about chunk numbers from `end` on. An unacknowledged chunk is
+    /// overtaken if its serial is below `echo` and its number is below `end`.
     overtaken: (u64, u64),
     /// Whether an overtaken chunk is still in flight.
     is_reordered: bool,
@@ -103,7 +107,8 @@ pub struct SendBuffer<T> {
     pub(crate) timeouts: u8,
     probe: Option<Probe>,
 
-    /// The round trips in which large chunks were lost, since a large chunk last arrived.
+    /// The number of round trips with a lost large chunk. It returns to 0 whenever a large chunk is
+    /// acknowledged.
     large_losses: u8,
     /// The first serial of the next round trip. Losses count once per round trip, because a full
     /// queue drops a whole burst.
@@ -164,8 +169,8 @@ impl<T: Copy + Default> SendBuffer<T> {
         self.serial
     }
 
-    /// The extra bytes that the next new chunk's packet needs to encode its floor, beyond the
-    /// minimum of one byte.
+    /// The extra header bytes that the next new chunk needs. A packet encodes its distance to the
+    /// floor as a varint, and this method counts the bytes of that varint beyond the first.
     pub(crate) fn floor_overhead(&self) -> usize {
         varint_len(self.flight.len() as u64) - 1
     }
@@ -254,8 +259,9 @@ impl<T: Copy + Default> SendBuffer<T> {
     /// path. If so, the caller must run loss detection.
     pub fn on_ack(&mut self, ack: &Ack, mut on_acknowledged: impl FnMut(u64, T, usize)) -> bool {
         if ack.next > self.next_number() {
-            // The peer has already seen higher numbers from this node's identity, and would discard
-            // our chunks as duplicates.
+            // The peer acknowledges numbers that this path has not used yet, so an earlier sender
+            // with this node's identity has used them. The peer would discard our chunks as
+            // duplicates, so skip ahead to the number that it expects.
             self.abandon();
             self.floor = ack.next;
         }
@@ -292,9 +298,10 @@ impl<T: Copy + Default> SendBuffer<T> {
 
     /// The bytes that count against the congestion window.
     ///
-    /// A truncated acknowledgement does not report chunks beyond its last range. If a later packet
-    /// has arrived, those chunks are no longer in the network. They are excluded here, since they
-    /// could otherwise fill the window and block retransmissions.
+    /// An acknowledgement holds a limited number of ranges, so it may not report the chunks beyond
+    /// its last range. If it echoes a later transmission, those chunks have either arrived or been
+    /// lost, and no longer occupy the network. They are excluded here, since they could otherwise
+    /// fill the window and block retransmissions.
     pub(crate) fn in_network(&self) -> usize {
         let (echo, reported) = self.overtaken;
         if self.lost == 0 || reported >= self.next_number() {
@@ -393,13 +400,16 @@ impl ReceiveBuffer {
     /// ignored, and a long incomplete message is dropped.
     pub fn receive(&mut self, data: Option<Data>, may_wait: bool, mut deliver: impl FnMut(Bytes)) {
         match data {
-            // Some chunks of a bundle may also arrive singly, so only single chunks are buffered.
+            // Split an out-of-order bundle before buffering it. Its chunks may also arrive singly
+            // as retransmissions, and duplicates are detected per chunk.
             Some(bundle) if bundle.span > 1 && !self.is_next(bundle.number) => {
                 bundle.split().for_each(|it| self.accept(Some(it), may_wait, &mut deliver));
             }
             _ => self.accept(data, may_wait, &mut deliver),
         }
-        // A retransmitted bundle is reassembled like a message, and must not be dropped.
+        // A lost bundle is retransmitted as single chunks, which look like the fragments of a long
+        // message. So always allow reassembly up to the size of one packet, even if `may_wait` is
+        // false.
         let longest = if self.expects_bundles { LARGEST } else { DEFAULT_MAX_DATAGRAM };
         if !may_wait && self.message.bytes.len() > longest {
             self.message.discard();

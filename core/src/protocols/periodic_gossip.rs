@@ -15,7 +15,7 @@
 //! exchange (Demers et al. 1987). With *rumor mongering*, a node stops spreading a rumor once
 //! sending it seems useless. Receivers can send *feedback* on whether they needed it.
 //!
-//! Rules that the text leaves open:
+//! That description leaves some rules open. This implementation chooses the following:
 //! - A message is *recent* ("hot") for a number of periods, for ever, or until other nodes know it
 //!   ([`interest`]).
 //! - The buffer is bounded. When it is full, the oldest message is evicted, and this node no longer
@@ -75,7 +75,7 @@ struct Hot<P: Peer> {
     periods: u16,
     /// Whether the rumor arrived in this period. Used only with feedback.
     fresh: bool,
-    /// The result of sending it in this period. Used only with mongering.
+    /// The result of sending the rumor in this period. Used only with mongering.
     outcome: Outcome,
 }
 
@@ -192,7 +192,8 @@ impl<P: Peer> PeriodicGossip<P> {
         self.record_sending(&to, |_| true);
     }
 
-    /// Answers a pull. Call this before adding any rumors that arrived with the pull.
+    /// Answers a pull with the buffered rumors that are not in `have`. Call this before adding any
+    /// rumors that arrived with the pull, so that they are not sent straight back.
     fn answer(&mut self, context: &mut Context<'_, P, Self>, asker: P, have: &[Id<P>]) {
         let mut lacking: Vec<_> = self.hot().filter(|rumor| !have.contains(&rumor.id)).collect();
         if lacking.is_empty() {
@@ -261,7 +262,7 @@ impl<P: Peer> PeriodicGossip<P> {
         self.buffer.iter().rev().take_while(|hot| hot.fresh).any(|hot| hot.rumor.id == *id)
     }
 
-    /// Feedback on the rumors that were sent in this period.
+    /// Handles a peer's feedback on the rumors that this node sent in this period.
     fn on_feedback(
         &mut self,
         context: &mut Context<'_, P, Self>,

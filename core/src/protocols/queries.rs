@@ -24,15 +24,17 @@
 //! ```
 //!
 //! The transport should retransmit and keep the order. Polls then only repair messages that the
-//! transport has given up on. A node can ask itself, if its messages to itself arrive.
+//! transport has given up on. A node can also query itself, provided that the transport loops its
+//! messages back.
 //!
 //! The asker has two limited resources: slots for open queries, and the fetch budget. A member that
-//! does not answer ties them up. So the asker spends more on a member only while that member holds
-//! less than what is still free. With 100 slots, one silent member can tie up 50 and a second one
-//! 25, and the other members are still served.
+//! does not answer ties them up. So a member gets more of a resource only while it holds less of it
+//! than remains free. With 100 slots, one silent member can tie up 50 and a second one 25, and the
+//! other members are still served.
 //!
-//! A slow handler ties up the asker's slots for its member, and that member's capacity for running
-//! handlers. Both nodes therefore keep a *reserve* for the handlers that have few queries open.
+//! One slow handler should not block the other handlers of the same member. Its queries could use
+//! up both the asker's slots for that member and the member's capacity for running handlers. So
+//! both nodes keep a *reserve*, which only handlers with few open queries may use.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -57,11 +59,11 @@ pub use crate::protocols::queries::settings::{
 use crate::protocols::queries::slots::Slots;
 pub(crate) use crate::protocols::queries::tally::Tally;
 
-/// A limit is divided by this number to give the size of its reserve.
+/// The reserve of a resource is its configured limit divided by this number.
 const RESERVE_DIVISOR: u64 = 4;
 
-/// The payload bytes that one slot stands for. By default, the slots for one member then cover as
-/// many bytes as that member can store.
+/// A query takes one slot per this many bytes of payload. By default, an asker can use 1,024 slots
+/// for one member. That makes 64 MiB, which is as much as the member can store.
 const SLOT_BYTES: usize = 64 << 10;
 
 /// The error of an overloaded responder. This text is part of the wire format: it tells the asker

@@ -31,7 +31,8 @@
 //!   acknowledgements were lost, both neighbours continue the walk: it *forks*. The origin then
 //!   uses the first report. Reports are retransmitted too.
 //! - A node without neighbours ends the walk early instead of dropping it.
-//! - The path is optional and bounded. Any node on it can forge it.
+//! - Recording the *path*, the list of visited nodes, is optional, and its length is bounded. Any
+//!   visited node can forge the path.
 //! - In [`Mode::Metropolis`] a neighbour of degree `d` accepts the walk with probability
 //!   `min(1, degree of the sender / d)`. Otherwise the walk stays where it is, which also counts as
 //!   a hop (Metropolis and Hastings).
@@ -101,7 +102,7 @@ pub struct Settings {
 /// Starts a walk.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Request {
-    /// A tag of the caller, which is reported with the end.
+    /// An identifier of the caller's choice. The notice about the walk's end or failure repeats it.
     pub tag: u8,
     /// The number of hops.
     pub distance: Distance,
@@ -315,7 +316,8 @@ impl<P: Peer> RandomWalk<P> {
         }
     }
 
-    /// `send(WALK, msg) to GetNeighbors(1)`. Without a neighbour, the walk ends here.
+    /// Forwards the walk to a random neighbour (lines 7 and 19). Without a neighbour, the walk ends
+    /// here.
     fn pass_on(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -374,7 +376,7 @@ impl<P: Peer> RandomWalk<P> {
         if walk.hop.left == 0 { self.end(context, walk) } else { self.pass_on(context, walk) }
     }
 
-    /// `send(WALK-DONE, msg) to msg[origin]`.
+    /// Ends the walk at this node, and reports that to the origin (line 17).
     fn end(&mut self, context: &mut Context<'_, P, Self>, walk: Walk<P>) -> Result<(), Refusal> {
         let Walk { hop: Hop { origin, number, left }, path, .. } = walk;
         if origin == context.me() {
@@ -384,7 +386,8 @@ impl<P: Peer> RandomWalk<P> {
         Ok(())
     }
 
-    /// The neighbour did not accept the walk.
+    /// Handles a neighbour's rejection of a Metropolis walk. The walk stays at this node, which
+    /// counts as a hop.
     fn on_stay(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -519,7 +522,8 @@ impl<P: Peer> RandomWalk<P> {
         self.taken.push_back((from, hop, accepted));
     }
 
-    /// Whether the hops of such walks are acknowledged. [`Mode::Metropolis`] needs the answer.
+    /// Whether the hops of such walks are acknowledged. In [`Mode::Metropolis`] they always are,
+    /// because the sender must learn whether the neighbour has accepted the walk.
     fn acknowledges(&self, mode: Mode) -> bool {
         self.settings.retries > 0 || mode == Mode::Metropolis
     }

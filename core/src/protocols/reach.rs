@@ -39,8 +39,9 @@
 //!   depend on the draw. [`analysis::reach`](crate::analysis::reach) explains why, and computes the
 //!   sample size. With an error probability (`doubt`) of 0, all members are asked and counted.
 //! - **Acknowledgements are cumulative.** One sequence number per member says which messages it
-//!   has, so an acknowledgement covers earlier messages, is idempotent, and may arrive late.
-//!   Messages that ask all members share their requests.
+//!   has, so an acknowledgement covers earlier messages, is idempotent, and may arrive late. If
+//!   several messages need acknowledgements from all members, one request per member covers them
+//!   all.
 //! - **A request does not carry the message.** A member remembers the request, and acknowledges
 //!   once it has the message. It acknowledges only on request, so the sender sets the pace, and
 //!   staggers its requests if there are many.
@@ -74,8 +75,8 @@ pub use crate::protocols::reach::settings::{Among, Message, Notice, Refusal, Req
 
 /// The largest share that can be confirmed by sampling a partial view.
 ///
-/// The limit is needed because views are not perfectly uniform samples. A bias of one percentage
-/// point would already make it impossible to confirm 99 %.
+/// A partial view, the few neighbours that a node knows in a large cluster, is not a perfectly
+/// uniform sample. A bias of one percentage point would already make it impossible to confirm 99 %.
 pub const MOST_OF_SAMPLE: Millionths = Millionths(900_000);
 
 /// If a requirement is infeasible, the error suggests a feasible one. The suggestion uses this
@@ -112,7 +113,8 @@ struct Leaving<P: Peer> {
     payload: Bytes,
     poll: Poll<P>,
     message: Followed<P>,
-    /// Whether it was offered to the broadcast layer in this step.
+    /// Whether the message has been offered to the broadcast layer, and awaits that layer's
+    /// response.
     is_offered: bool,
 }
 
@@ -175,7 +177,8 @@ impl<P: Peer> Prover<P> {
         self.polls.iter().flat_map(Poll::overdue)
     }
 
-    /// The tickets of the messages without an outcome, each with its reach so far.
+    /// The messages that have no outcome yet. Yields the caller's identifier (*ticket*) of each,
+    /// and how many members are known to have it.
     pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Reach<P>)> {
         self.polls.iter().flat_map(Poll::pending)
     }
@@ -255,9 +258,11 @@ impl<P: Peer> Prover<P> {
         Ok((Poll::new(size, own, asked, of_view), message))
     }
 
-    /// Offers the waiting message to the broadcast layer, which responds within the same step (line
-    /// 3). A request is piggybacked only if no other message is tracked; otherwise the messages
-    /// share their requests.
+    /// Offers the waiting message to the broadcast layer, which accepts or rejects it before the
+    /// next event (line 3).
+    ///
+    /// The message carries an acknowledgement request only if no other message is tracked.
+    /// Otherwise a separate request at a later tick covers all tracked messages.
     fn offer(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(leaving) = &mut self.leaving {
             leaving.is_offered = true;
@@ -462,9 +467,11 @@ impl<P: Peer> Protocol<P> for Prover<P> {
         }
     }
 
-    /// Closes all polls to new messages, since the recipients have changed. A new message can join
-    /// only the last poll in `polls`. The others must be closed too, because one of them becomes
-    /// the last when the later ones finish.
+    /// Closes all polls to new messages, since the set of members has changed. A *poll* is a group
+    /// of messages that ask the same members.
+    ///
+    /// A new message can join only the last poll in `polls`. But an earlier poll becomes the last
+    /// when the later polls finish, so all of them must be closed.
     fn on_neighbor(&mut self, _: &mut Context<'_, P, Self>, _: Change<P>) {
         self.polls.iter_mut().for_each(Poll::close);
     }

@@ -1,8 +1,9 @@
 //! Overlay merging: partial-view overlays that share a seed become one.
 //!
 //! A node knows only a bounded set of neighbours, its *view*, so it cannot tell that its overlay is
-//! partitioned. It therefore keeps calling its seeds (`contacts`), and a seed adds callers from all
-//! partitions to its own view. The regular exchange of neighbours then mixes the partitions.
+//! partitioned. It therefore keeps calling its *seeds*, the configured addresses through which it
+//! joins (`contacts`). A seed adds callers from all partitions to its own view. The regular
+//! exchange of neighbours then mixes the partitions.
 //!
 //! Below, `n` is the cluster size, `q` is a caller, and `pause[c]` is the mean number of periods
 //! between calls to seed `c`. A node is *isolated* if its view is empty, or holds only configured
@@ -22,8 +23,11 @@
 //!   if this node is isolated then addNeighbor(c)
 //! ```
 //!
-//! A seed receives about eight calls per period, however large the cluster is. Only an isolated
-//! caller adds the seed to its view. Otherwise the seed would end up in every node's view.
+//! In a large cluster, each of the `n` nodes calls once in `n / 8` periods. So a seed receives
+//! about eight calls per period, whatever the size.
+//!
+//! Only an isolated caller adds the seed to its view. Otherwise the seed would end up in every
+//! node's view.
 
 use alloc::vec::Vec;
 
@@ -189,7 +193,8 @@ impl<P: Peer> Rendezvous<P> {
         }
     }
 
-    /// Adds a neighbour. In a full view it replaces another one, at most once in a period.
+    /// Adds `peer` as a neighbour. If the view is full, `peer` replaces a random neighbour. At most
+    /// one neighbour is replaced per period.
     fn admit(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         let view = context.neighborhood();
         if view.is_oneself(&peer) || view.knows(&peer) {

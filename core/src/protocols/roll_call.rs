@@ -1,9 +1,9 @@
 //! A roll call: failure detection when many members are silent.
 //!
 //! A roll call (*call* for short) pings many members at once, to detect a mass failure quickly.
-//! [SWIM](crate::protocols::membership) alone is slow in that case: each node probes only one
-//! member per period, few nodes are left to probe, and the Lifeguard extension slows them down
-//! because their relays do not reply.
+//! [SWIM](crate::protocols::membership) alone is slow in that case. Few survivors are left, and
+//! each probes only one member per period. A survivor that gets no replies also assumes that it is
+//! slow itself, and probes even less often (SWIM's Lifeguard extension).
 //!
 //! A *relay* is a member that pings another on this node's behalf. A call proceeds in *rounds* of
 //! one period. A member is *called* once it has been pinged, and *silent* until it replies. A
@@ -37,9 +37,11 @@
 //! separate range of sequence numbers, and the other nodes' membership protocols answer them.
 //!
 //! The survivors cannot rule out that they are a cut-off minority. So they do not gossip a
-//! [verdict](Verdict::message) of failure; each survivor decides for itself. They do gossip
-//! suspicions. If about half of the members have died, a survivor's sample can look healthy by
-//! chance. The gossiped suspicions then make that survivor call all members.
+//! [verdict](Verdict::message) of failure; each survivor decides for itself.
+//!
+//! Survivors do gossip suspicions. If about half of the members have died, one survivor's sample
+//! can look healthy by chance, which ends its call early. The suspicions from other survivors then
+//! make it call all members.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -93,8 +95,8 @@ struct Probe {
 /// The settings.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The settings of the member list. A call uses the sequence numbers above those of the list's
-    /// probes.
+    /// The settings of the membership protocol. Its probes use the sequence numbers below
+    /// `list.numbers`, and a roll call uses the numbers from there on.
     pub list: membership::Settings,
     /// The size of the roll call's range of sequence numbers; at least `window`.
     pub numbers: u16,
@@ -150,10 +152,11 @@ pub fn needed<P: Peer>(list: &Membership<P>) -> Option<Request<P>> {
     list.lacks_relays().then_some(Request::Call)
 }
 
-/// Returns the final warnings to send at the start of a period. A warning tells a suspected member
-/// of its suspicion shortly before that expires. The member can then refute it again, in case this
-/// node missed the first refutation. If many suspicions are expiring, the members have probably
-/// crashed, and none is warned.
+/// Returns the final warnings to send at the start of a period.
+///
+/// A warning tells a suspected member that it is about to be declared failed. The member can then
+/// refute the suspicion again, in case this node missed the first refutation. If many suspicions
+/// are expiring, the members have probably crashed, so no warnings are sent.
 pub fn last_calls<P: Peer>(
     list: &Membership<P>,
 ) -> impl Iterator<Item = (P, membership::Message<P>)> {
@@ -169,8 +172,8 @@ impl Settings {
     /// Returns the default settings for use with these membership settings.
     ///
     /// The window is small enough that its replies fit into a socket's receive buffer. The backoff
-    /// matters when no member replies at all. It delays the verdicts by about as long as Lifeguard
-    /// would wait on an unconfirmed suspicion.
+    /// applies when no member replies at all. The node then declares failures about as late as
+    /// Lifeguard does when no other node confirms a suspicion.
     #[must_use]
     pub fn beside(list: membership::Settings) -> Self {
         Self { numbers: u16::MAX - list.numbers, list, sample: 16, window: 512, backoff: 5 }
@@ -178,8 +181,11 @@ impl Settings {
 }
 
 impl<P: Peer> Verdict<P> {
-    /// The message that applies this verdict, or `None` if the member is not in `list`. Pass the
-    /// message to the list as if the member itself had sent it.
+    /// Builds the membership message that applies this verdict, or `None` if the member is not in
+    /// `list`.
+    ///
+    /// Pass the message to `list` with the accused member as its sender. A real member never
+    /// accuses itself, so `list` recognises the message as a local verdict.
     #[must_use]
     pub fn message(self, list: &Membership<P>) -> Option<membership::Message<P>> {
         let record = Record::new(self.member, list.member(&self.member)?.incarnation, self.state);

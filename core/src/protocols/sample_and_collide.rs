@@ -16,8 +16,9 @@
 //! Details:
 //! - [`analysis::size::sampled`](crate::analysis::size::sampled) turns the numbers of samples and
 //!   collisions into a confidence interval for `N`.
-//! - Several walks run concurrently, and finished ones are replaced in each period. A lost walk is
-//!   repeated; since all walks have the same length, this adds no bias.
+//! - Each sample is the end of a random walk. Several walks run concurrently, and each period
+//!   starts new walks in place of the finished ones. A lost walk is repeated. This adds no bias,
+//!   since all walks have the same length and are equally likely to be lost.
 //! - Sampling also ends when the limit of remembered nodes is reached. It fails if too many walks
 //!   fail.
 
@@ -166,7 +167,8 @@ impl<P: Peer> SampleAndCollide<P> {
         self.walks = self.walks.max(most);
     }
 
-    /// `if x ∈ Seen then collisions ← collisions + 1 else Seen ← Seen ∪ {x}`
+    /// Records a sample, and counts a collision if the peer was sampled before. Ends the estimate
+    /// once there are enough collisions, or `seen` is full.
     fn record(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         let Some(estimate) = &mut self.estimate else { return };
         if estimate.seen.contains(&peer) {

@@ -31,8 +31,8 @@
 //! Differences from the paper:
 //! - A query takes exactly as many hops as its TTL says. In the listing it takes one more, because
 //!   it is still sent with a TTL of 0.
-//! - A query is not sent back to its sender, and the origin recognises its own query. As printed,
-//!   the origin mistakes a returning query for a new one, and hits for it circulate.
+//! - A query is not sent back to its sender, and the origin recognises its own query. In the
+//!   listing, the origin mistakes a returning query for a new one, and hits for it circulate.
 //! - A seed (a configured address for joining) that has never answered may be down. It gets a query
 //!   only if there are too few other neighbours.
 //! - The application decides what matches. It gets a [`Notice::Asked`], and answers with
@@ -46,8 +46,9 @@
 //! - [`Mode::Rings`] is expanding-ring search: it floods with a small TTL first, and with a larger
 //!   one if too little was found. The query keeps its id, so nodes that have answered forward it
 //!   without answering again.
-//! - [`Mode::Walk`] sends a few copies on random walks and does not flood. A duplicated message
-//!   forks a walk, so a node stops forwarding a query that has returned 255 times.
+//! - [`Mode::Walk`] sends a few copies on random walks and does not flood. If the network
+//!   duplicates a message, both copies continue, so walks can multiply. To bound this, a node stops
+//!   forwarding a query that has returned to it 255 times.
 
 use alloc::vec::Vec;
 
@@ -416,7 +417,7 @@ impl<P: Peer> Search<P> {
         self.own.is_empty() && self.received.is_empty()
     }
 
-    /// Starts a period if there is something to remember and no period is running.
+    /// Arms the periodic timer if the node `was_idle`, and now has a search or a remembered query.
     fn start_period(&self, context: &mut Context<'_, P, Self>, was_idle: bool) {
         if was_idle && !self.is_idle() {
             context.set_timer(self.settings.period, Period);

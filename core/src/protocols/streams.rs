@@ -6,8 +6,9 @@
 //! all rest on one number per stream: `next`, below which the node has every segment.
 //!
 //! Below, `PART` carries a segment, `WANT` subscribes, acknowledges and grants credit, `STOP`
-//! unsubscribes, and `HEADS` is a digest. A period is one gossip interval, a tick is a shorter
-//! batching interval, and `patience` is the stall timeout in periods.
+//! unsubscribes, and `HEADS` is a *digest*: a list of the segments that a node has of each stream.
+//! A period is one gossip interval, a tick is a shorter batching interval, and `patience` is the
+//! stall timeout in periods.
 //!
 //! `credit` is the number of further segments that a child accepts, and `lost` is the number that
 //! it needs retransmitted. `oldest` is the number of the oldest stored segment. `ANY` is a special
@@ -52,19 +53,21 @@
 //! - **One tree per stream.** The first segment is flooded, as in
 //!   [`renyi_erdos`](crate::protocols::renyi_erdos). The first sender becomes the parent, and later
 //!   segments come from it alone, so each node receives them about once. If a parent fails, the
-//!   digest exchange with random neighbours finds another. Subscriptions do not depend on the view.
+//!   digest exchange with random neighbours finds a new parent. A parent and its child need not
+//!   remain neighbours.
 //! - **Flow control.** Each node grants credit to its parent, out of the free capacity of its
 //!   store. A segment occupies capacity until all of the node's children have it. A slow child
 //!   therefore slows down its parent, and eventually the origin. After `patience` periods without
-//!   progress the child is removed, and must catch up from stored segments. A node with a full
-//!   store asks its own parent to wait 50 % longer. That way the slow child is removed, rather than
-//!   the node that it blocks.
+//!   progress the child is removed, and must catch up from stored segments. A node that is blocked
+//!   by a slow child makes no progress either, so it could be removed at the same time. To prevent
+//!   that, it asks its own parent to wait 50 % longer.
 //! - **Backpressure.** The origin rejects messages while it has no capacity
 //!   ([`Streams::has_room`]). It keeps each segment until at least one other node has it. A node
 //!   with a slow application grants no credit ([`Request::Accept`]).
-//! - **Stability** ([`Streams::with_stability`]) makes flow control end to end, if the view lists
-//!   all members: the origin keeps each segment until every member has it, has failed or has
-//!   stopped reading. A child that was removed then subscribes at the origin, and misses nothing.
+//! - **Stability** ([`Streams::with_stability`]) makes flow control end to end. It requires that
+//!   the node's *view*, its set of neighbours, contains all members. The origin keeps each segment
+//!   until every member has it, has failed or has stopped reading. A child that was removed then
+//!   subscribes at the origin, and misses nothing.
 //! - **Late joiners.** When a node first learns of a stream, its early segments may already be
 //!   evicted. If the origin no longer has them, the node skips them without asking others. It
 //!   subscribes with `ANY` rather than a segment number, because that segment could also be evicted
@@ -246,8 +249,10 @@ impl<P: Peer> Streams<P> {
     }
 
     /// Whether few enough segments are in flight to send a message at once, without batching (as in
-    /// Nagle's algorithm). Always false without stability: the send window is then too small to
-    /// spend on nearly empty segments.
+    /// Nagle's algorithm).
+    ///
+    /// Always false if stability is disabled. The send window counts segments, and is then too
+    /// small to waste on nearly empty ones.
     fn has_few_in_flight(&self) -> bool {
         let Stream { next, copied, .. } = self.streams[OWN];
         self.stability.is_some() && next - copied < u64::from(self.settings.credit / 4)
@@ -300,7 +305,8 @@ impl<P: Peer> Streams<P> {
         true
     }
 
-    /// Evicts a segment if the store or the cache is full. Returns whether another one fits.
+    /// Evicts a segment if the store is full, or if it holds the maximum number of stable segments
+    /// (the *cache*). Returns whether another segment fits.
     fn make_capacity(&mut self, slot: usize, usage: Usage) -> bool {
         let cache = self.stability.as_ref().map_or(u64::MAX, |it| it.cache.into());
         let fits = usage.stored < self.settings.store.into();
@@ -477,8 +483,9 @@ impl<P: Peer> Streams<P> {
         self.renew_credit(context, slot);
     }
 
-    /// Grants new credit to a parent that has none left. Also forgets the alternative parent
-    /// (`offer`): the stream stalled for lack of credit, so there is no reason to switch parents.
+    /// Grants new credit to a parent that has used up its credit. Also forgets the alternative
+    /// parent (`offer`): the stream stalled for lack of credit, so there is no reason to switch
+    /// parents.
     fn renew_credit(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
         let stream = &self.streams[slot];
         if stream.next >= stream.supply.limit && self.credit(slot) > 0 {
@@ -521,9 +528,11 @@ impl<P: Peer> Streams<P> {
         context.set_timer(self.settings.period, Timer::Period);
     }
 
-    /// Keeps this node subscribed while its store is too full to grant credit. Each `Want` restarts
-    /// the parent's timeout for this child. The node stops sending them after its own stall
-    /// timeout. Otherwise several stalled children could take turns blocking the parent.
+    /// Keeps this node subscribed while its store is too full to grant credit.
+    ///
+    /// Each `Want` without credit extends the parent's timeout for this node by half a period. The
+    /// node stops sending them after its own stall timeout. Otherwise its stalled children could
+    /// take turns blocking it, and so block its parent for ever.
     fn ask_to_wait(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
         let Stream { next, quiet, supply, .. } = &self.streams[slot];
         let expects_capacity = self.accepts && *quiet < self.settings.patience;

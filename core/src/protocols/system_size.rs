@@ -1,4 +1,5 @@
-//! Size estimation from [`averaging`](super::averaging): the paper's `ApproximateSystemSize()`.
+//! Turns the results of gossip [`averaging`](super::averaging) into an estimate of the cluster
+//! size.
 //!
 //! Averaging restarts regularly, and each run is called an *epoch*. An epoch yields several
 //! independent estimates of the cluster size, called *counts*. This layer sorts them, trims some at

@@ -1,7 +1,8 @@
-//! The paper's infect-and-die broadcast (Algorithm 5), with periodic gossip that repairs its
-//! losses.
+//! Infect-and-die broadcast (Algorithm 5 of Eugster et al., 2007), with periodic gossip that
+//! repairs its losses.
 //!
-//! Kept for compatibility. The node runs [`standard`](crate::stacks::standard), and broadcasts with
+//! This stack is kept for compatibility. A cluster node instead runs
+//! [`standard`](crate::stacks::standard), and broadcasts with
 //! [`streams`](crate::protocols::streams).
 //!
 //! ```text

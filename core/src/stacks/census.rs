@@ -1,5 +1,7 @@
-//! The size estimator: the cluster size and the mean of a value (the paper's
-//! `ApproximateSystemSize()`).
+//! Estimates the cluster size for nodes that have no full member list. It also computes the mean of
+//! a value that each node supplies.
+//!
+//! In the diagram, each `name: Type` is a layer, and the arrows are requests and notices.
 //!
 //! ```text
 //!              application
@@ -13,7 +15,8 @@
 //! Push-pull averaging estimates the size continuously, with one exchange in each period. It
 //! restarts regularly, and each run (an *epoch*) yields a confidence interval for the size. Layers
 //! that compute a fanout from the size use the interval's upper bound. Sample & Collide estimates
-//! the size on request, by random walks alone, and so gives an independent second estimate.
+//! the size on request, from how often random walks end at the same node. This gives an independent
+//! second estimate.
 
 use core::num::NonZeroU32;
 
@@ -72,8 +75,8 @@ impl Settings {
     #[must_use]
     pub fn every(period: Ticks, most: u32) -> Self {
         let digits = libm::log(f64::from(most.max(2)));
-        // The rounds until all nodes have heard of a new epoch. Push-pull gossip takes log3 n +
-        // log2 ln n rounds.
+        // The rounds until all nodes have heard of a new epoch. Push-pull gossip reaches n nodes in
+        // about log3(n) + log2(ln n) rounds. `digits` is ln n.
         let young = 4 + libm::ceil(0.5 * digits + libm::log2(digits.max(1.0))) as u16;
         // The rounds until the average has converged. Initially one node holds the whole value.
         // Each period multiplies the variance by 0.303, or by 0.5 under heavy loss.
@@ -86,8 +89,9 @@ impl Settings {
                 // thousand.
                 tries: 8,
                 patience: 3,
-                // As long as other nodes know this one, it is contacted in each period with
-                // probability 1 - 1/e.
+                // A new node waits this many periods to hear of a running epoch. Once other nodes
+                // know it, it is contacted in each period with probability 1 - 1/e, so ten periods
+                // almost always suffice.
                 listens: 10,
                 young,
                 rounds,
@@ -103,11 +107,11 @@ impl Settings {
             size: system_size::Settings { unit: UNIT, trim: 2 },
             sampling: sample_and_collide::Settings {
                 period,
-                // A relative error of a tenth.
+                // The relative error is about 1 / sqrt(collisions), here 10 %.
                 collisions: 100,
                 walks: 4,
-                // In a cluster of 84,000, a hundred collisions take about this many distinct
-                // samples.
+                // This limit suffices for clusters of up to 84,000 nodes, in which a hundred
+                // collisions take about 4,096 distinct samples.
                 seen: 4096,
                 failures: 400,
             },

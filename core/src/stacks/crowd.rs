@@ -1,6 +1,8 @@
 //! Partial-view membership, for clusters that are too large for a full member list: each node knows
 //! a random sample of the others, and estimates the cluster size.
 //!
+//! In the diagram, each `name: Type` is a layer, and the arrows are requests and notices.
+//!
 //! ```text
 //!                     application
 //!        leave │  ▲ ended    supply, │  ▲ counted,     ▲ at most
@@ -13,7 +15,7 @@
 //!
 //! This stack reports the cluster size to the layers above. At first it reports a configured size,
 //! and later the upper bound of each estimate. The [`rendezvous`] layer receives that bound, too.
-//! Its job is to merge separate overlays that share a seed.
+//! Its job is to merge separate overlays that share a *seed*, a configured address for joining.
 
 use alloc::vec::Vec;
 
@@ -55,7 +57,8 @@ pub enum Notice<P: Peer> {
     SilentContact(P),
 }
 
-/// The tag of the walks that sample for the size estimator. The application uses other tags.
+/// The tag of the random walks that the size estimator starts. A walk's result repeats its tag,
+/// which tells this stack where to route the result. The application uses other tags.
 const SAMPLE: u8 = LAST_TAG + 1;
 
 impl<P: Peer> PartialView<P> {
@@ -73,8 +76,8 @@ impl<P: Peer> PartialView<P> {
 }
 
 impl<P: Peer> Request<P> {
-    /// Takes a random walk to a random node ([`overlay::Request::random_node`]). The tag is at most
-    /// [`LAST_TAG`].
+    /// Takes a random walk to a random node ([`overlay::Request::random_node`]). The result repeats
+    /// `tag`, which is capped at [`LAST_TAG`].
     #[must_use]
     pub fn random_node(tag: u8) -> Self {
         Self::Overlay(overlay::Request::random_node(tag.min(LAST_TAG)))

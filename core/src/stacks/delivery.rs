@@ -1,5 +1,9 @@
 //! Reliable broadcast with delivery confirmation.
 //!
+//! The `streams` layer broadcasts messages, and tells the `reach` layer which messages this node
+//! has. The `reach` layer exchanges acknowledgements, so that a sender learns how many members have
+//! its message. The arrows below are requests and notices.
+//!
 //! ```text
 //!                  application
 //!    broadcast │  ▲ delivered,   send │  ▲ sent, has, ended,

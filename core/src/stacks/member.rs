@@ -1,7 +1,12 @@
-//! The stack of the paper's Figure 1. The overlay maintains a random set of neighbours, called the
-//! *view*. Broadcast and search send their messages to nodes in that view.
+//! Broadcast, search and size estimation on a random overlay (Figure 1 of Eugster et al., 2007).
 //!
-//! Kept for compatibility. The node runs [`standard`](crate::stacks::standard).
+//! The overlay maintains a random set of neighbours, called the *view*. Broadcast and search send
+//! their messages to nodes in that view.
+//!
+//! This stack is kept for compatibility. A cluster node instead runs
+//! [`standard`](crate::stacks::standard).
+//!
+//! In the diagram, each `name: Type` is a layer, and the arrows are requests and notices.
 //!
 //! ```text
 //!                             application
@@ -61,7 +66,8 @@ pub enum Notice<P: Peer> {
     Census(census::Notice<P>),
 }
 
-/// The tag of the walks that sample for the size estimator. The application uses other tags.
+/// The tag of the random walks that the size estimator starts. A walk's result repeats its tag,
+/// which tells this stack where to route the result. The application uses other tags.
 const SAMPLE: u8 = u8::MAX;
 
 /// The greatest tag that the application may give to a walk.
@@ -100,8 +106,8 @@ impl<P: Peer> Request<P> {
         Self::Search(search::Request::Matches { id, results })
     }
 
-    /// Takes a random walk to a random node ([`overlay::Request::random_node`]). The tag is at most
-    /// [`LAST_TAG`].
+    /// Takes a random walk to a random node ([`overlay::Request::random_node`]). The result repeats
+    /// `tag`, which is capped at [`LAST_TAG`].
     #[must_use]
     pub fn random_node(tag: u8) -> Self {
         Self::Overlay(overlay::Request::random_node(tag.min(LAST_TAG)))

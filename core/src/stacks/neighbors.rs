@@ -1,5 +1,8 @@
-//! Combines neighbour management (the paper's Algorithm 4) with random walks (Algorithm 6). A node
-//! replaces lost neighbours with peers that its walks find. Views are not shuffled.
+//! Combines neighbour management with random walks (Algorithms 4 and 6 of Eugster et al., 2007).
+//!
+//! When a node lacks a neighbour, the `neighbors` layer asks for a walk. The node at which the walk
+//! ends becomes the candidate. Unlike the `overlay` stack, this stack does not periodically swap
+//! neighbours with other nodes.
 //!
 //! ```text
 //!   neighbors: NeighborManagement ── wanted ──► walk: RandomWalk

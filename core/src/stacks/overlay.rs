@@ -1,4 +1,7 @@
-//! The CYCLON overlay: a node that knows one seed obtains a random partial view, and maintains it.
+//! The CYCLON overlay: gives each node a small random set of neighbours, and maintains that set.
+//!
+//! A node needs only one *seed*, a configured address, to join. In the diagram, each `name: Type`
+//! is a layer, and the arrows are the notices that one layer passes to another.
 //!
 //! ```text
 //!   shuffle: Cyclon        shuffles the view, and removes failed neighbours
@@ -95,9 +98,9 @@ impl Settings {
 
 /// A node remembers up to `WATCHERS * view` peers that have recently pinged it.
 ///
-/// At any moment, about `view` peers have the node as a neighbour and ping it. More room is needed
-/// because each ping is remembered for three periods, during which shuffles replace some of those
-/// peers.
+/// Here `view` is the number of neighbours per node. So at any moment, about `view` peers have a
+/// given node as a neighbour and ping it. More room is needed because each ping is remembered for
+/// three periods, during which shuffles replace some of those peers.
 const WATCHERS: u64 = 4;
 
 /// The maximum number of searches for neighbours at the same time, so that a newcomer does not
@@ -120,14 +123,15 @@ pub enum Notice<P: Peer> {
     Shuffle(cyclon::Notice<P>),
 }
 
-/// The tag of the walks that search for a neighbour. The application uses other tags.
+/// The tag of the walks that search for a neighbour. A walk's result repeats its tag, which tells
+/// this stack where to route the result. The application uses other tags.
 const SEARCH: u8 = 0;
 
 /// The smallest tag that the application may give to a walk.
 pub const FIRST_TAG: u8 = SEARCH + 1;
 
-/// The hard limit on concurrent searches. Each search can cause two requests between layers in one
-/// step, and a step allows at most `MAX_REQUESTS`.
+/// The hard limit on concurrent searches. While a stack handles one event, its layers may send each
+/// other at most `MAX_REQUESTS` requests. Each search can cause two of them.
 pub const MAX_SEARCHES: u8 = (MAX_REQUESTS / 2) as u8;
 
 impl<P: Peer> Overlay<P> {

@@ -1,6 +1,6 @@
 //! Membership providers. A *provider* is the layer that maintains the set of peers known to a node
-//! (its *neighbourhood* or *view*), either as the full member list or as a random sample. It
-//! implements the paper's Interface 2.
+//! (its *neighbourhood* or *view*), either as the full member list or as a random sample. This is
+//! Interface 2 of Eugster et al., 2007.
 //!
 //! | provider | the neighbourhood | for |
 //! |---|---|---|
@@ -89,7 +89,8 @@ pub enum Notice<P: Peer> {
     OtherProvider(P),
 }
 
-/// The tags of the messages. Earlier releases use smaller values in this byte.
+/// The first byte of each kind of message. The values start at 4, because earlier releases use
+/// smaller values in this byte for other messages.
 const LIST: u8 = 4;
 const OVERLAY: u8 = 5;
 const OTHER_PROVIDER: u8 = 6;

@@ -1,6 +1,8 @@
 //! The standard stack, which `Endpoint`, `Cluster` and the agent run: membership, reliable
 //! broadcast, confirmation and search.
 //!
+//! In the diagram, each `name: Type` is a layer, and the arrows are requests and notices.
+//!
 //! ```text
 //!                              application
 //!   broadcast, │  ▲ delivered,   search, │  ▲ asked, hit,   describe, │  ▲ joined, failed,
@@ -97,7 +99,8 @@ impl<P: Peer> Request<P> {
         Self::Search(search::Request::Matches { id, results })
     }
 
-    /// With the member list: sets the name and the tags of this node.
+    /// Sets the name and the tags of this node. Has no effect unless the provider is the member
+    /// list.
     #[must_use]
     pub fn describe(profile: Profile) -> Self {
         Self::Neighbors(provider::Request::List(membership::Request::Describe(profile)))
@@ -109,15 +112,15 @@ impl<P: Peer> Request<P> {
         Self::Neighbors(provider::Request::Contacts(seeds))
     }
 
-    /// With the overlay: sets this node's input to the cluster-wide average
-    /// ([`crowd::Request::supply`]).
+    /// Sets this node's input to the cluster-wide average ([`crowd::Request::supply`]). Has no
+    /// effect unless the provider is the overlay.
     #[must_use]
     pub fn supply(value: i64) -> Self {
         Self::Neighbors(provider::Request::Overlay(crowd::Request::supply(value)))
     }
 
-    /// With the overlay: estimates the size of the cluster by sampling, in addition to the estimate
-    /// that the overlay maintains continuously.
+    /// Estimates the size of the cluster by sampling, in addition to the estimate that the overlay
+    /// maintains continuously. Has no effect unless the provider is the overlay.
     #[must_use]
     pub fn estimate_size() -> Self {
         Self::Neighbors(provider::Request::Overlay(crowd::Request::estimate_size()))

@@ -13,7 +13,7 @@ use crate::{Peer, as_set};
 /// The maximum number of concurrent counts that a node holds. A *count* is one estimate of the
 /// cluster size.
 ///
-/// This limit keeps a message between socket peers within 770 bytes.
+/// For peers with IP addresses, this limit keeps a message within 770 bytes.
 pub const MAX_COUNTS: usize = 16;
 
 /// The maximum size of a message without its counts, in bytes, excluding framing.
@@ -42,8 +42,8 @@ pub struct Time {
 
 /// A node's share of a *count*: one run of the algorithm that estimates the cluster size.
 ///
-/// Initially the leader holds a whole unit and the others hold nothing, so the mean is the unit
-/// divided by the number of nodes.
+/// One node, the count's *leader*, starts with a fixed amount (`Settings::unit`), and all other
+/// nodes start with 0. Averaging leaves each of the `n` nodes with `unit / n`, which reveals `n`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Count<P: Peer> {

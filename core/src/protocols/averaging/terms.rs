@@ -45,7 +45,8 @@ pub struct Settings {
     /// The number of possible tickets. Each count draws a random *ticket*, and only the counts with
     /// the smallest tickets are kept. If two counts tie for the last slot, both are dropped.
     pub tickets: u32,
-    /// The fixed-point value of 1 in a count. It must be much greater than the number of nodes.
+    /// The integer that represents the leader's initial 1 in a count. It must be much greater than
+    /// the number of nodes, so that each node's share keeps enough digits.
     pub unit: u64,
 }
 

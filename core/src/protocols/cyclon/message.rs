@@ -10,7 +10,8 @@ use crate::{MAX_CHANGES, Peer, as_set};
 /// The maximum number of entries in a message.
 ///
 /// Handling a message may change the view at most `MAX_CHANGES` times. Each entry can cause two
-/// changes (a removal and an addition), and two more are reserved for a sender that has restarted.
+/// changes (a removal and an addition), and two more are reserved for replacing the sender's own
+/// entry if the sender has restarted.
 pub const MAX_LENGTH: usize = MAX_CHANGES / 2 - 1;
 
 /// The maximum size of a message without its entries, in bytes: the kind, the sequence number and
@@ -22,7 +23,8 @@ const MESSAGE_OVERHEAD: usize = 1 + 3 + 1;
 const LONGEST_ENTRY: usize = 30 + 1;
 
 /// The number of entries that fit into a message of `bytes` bytes; at least 1. The caller must
-/// first subtract the framing, and one byte for each enclosing protocol stack.
+/// first subtract the framing, and the tag byte that each enclosing protocol stack adds to name the
+/// layer.
 #[must_use]
 pub const fn entries_within(bytes: usize) -> u8 {
     match bytes.saturating_sub(MESSAGE_OVERHEAD) / LONGEST_ENTRY {

@@ -1,4 +1,7 @@
 //! Gauge values, and their aggregates.
+//!
+//! A *gauge* is a named number that a node sets locally, such as its load. To aggregate a gauge
+//! over the cluster, nodes merge the reports that are defined here.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

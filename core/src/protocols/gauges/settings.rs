@@ -27,8 +27,9 @@ pub struct Settings {
     pub patience: u8,
     /// The number of branches into which a node splits a collection. Above 0.
     pub fanout: u8,
-    /// A node starts no collection of its own while this many are in progress, including those on
-    /// behalf of other nodes. For other nodes, it goes up to twice this number.
+    /// Limits the number of concurrent collections, counting both this node's own and those that it
+    /// runs for other nodes. At this limit, requests of the local application are refused. Requests
+    /// of other nodes are refused at twice this limit.
     pub collections: u32,
 }
 

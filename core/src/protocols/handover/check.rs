@@ -1,8 +1,9 @@
-//! Detects lost shards. Each shard is assigned to one of the *participants*, its owner. If an owner
-//! lacks a shard, it becomes an *asker*: it asks all other participants whether they have any of
-//! the asker's shards. Each answer carries the version of the answering node's participant list.
-//! Two rounds of answers with equal versions form a consistent snapshot; this technique is known as
-//! a double collect.
+//! Detects lost shards.
+//!
+//! Each shard is assigned to one of the *participants*, its owner. If an owner lacks a shard, it
+//! becomes an *asker*: it asks all other participants whether they have any of the asker's shards.
+//! Each answer carries the version of the answering node's participant list. Two rounds of answers
+//! with equal versions form a consistent snapshot; this technique is known as a double collect.
 //!
 //! A single round, or *pass*, could miss a moving shard. For example, A answers, then B transfers
 //! the shard to A, and then B answers. Neither answer names the shard. Two passes are enough:
@@ -15,8 +16,9 @@
 //!
 //! So a shard is lost if no answer names it and it has not arrived at the asker.
 //!
-//! A [relay](super::routes) changes none of these steps. Each participant still answers for itself,
-//! and a sender names a shard until the final receiver has acknowledged it.
+//! The argument also holds if a [relay](super::routes) forwards the messages around a broken link.
+//! Each participant still answers for itself, and a sender names a shard until the final receiver
+//! has acknowledged it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem;
@@ -67,7 +69,7 @@ impl<P: Peer> Check<P> {
         }
     }
 
-    /// Whether this number of participants have answered, and their answers await an evaluation.
+    /// Whether all `participants` have answered, and `end_pass` has yet to evaluate their answers.
     pub(super) fn is_complete(&self, participants: usize) -> bool {
         self.answers.len() == participants && !self.is_evaluated
     }

@@ -35,8 +35,9 @@ pub struct Settings {
     pub transfers: u32,
     /// The maximum number of shards that the application is asked to release concurrently.
     pub releases: u32,
-    /// While states are large or of unknown size, fewer shards are released concurrently. If those
-    /// releases are slow, a further release begins after each delay of this length.
+    /// The delay between additional releases. A node releases only a few shards at a time while
+    /// their states are large or of unknown size. If the application is slow to release them, the
+    /// link sits idle, so the node starts one more release per `stagger`.
     pub stagger: Ticks,
     /// The maximum size of a transferable state, in bytes. Must be equal at all participants.
     pub max_state: u32,
@@ -66,7 +67,7 @@ impl Default for Settings {
     }
 }
 
-/// What a node derives from its member list.
+/// The participants and the shard owners, as one node derives them from its member list.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct View<P: Peer> {

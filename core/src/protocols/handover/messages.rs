@@ -1,4 +1,7 @@
 //! The messages that move shards and their states between nodes, and their wire format.
+//!
+//! The *participants* are the members that share a set of shards. In a *check*, a participant (the
+//! *asker*) asks all others whether they have any of its shards.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -43,8 +46,8 @@ pub enum Message {
     Checked(Pass, Answer),
 }
 
-/// A message with its routing information. A direct message is encoded without any addition, as
-/// release 0.1.3 expects.
+/// A message with its routing information. A direct message is encoded without a routing header, so
+/// that release 0.1.3, which has no relays, can read it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Envelope<P: Peer> {

@@ -1,15 +1,23 @@
-//! Limits how many shards the application *releases* (stops and serialises) at once.
+//! Limits how many shards are out of service at once while they move to other nodes.
+//!
+//! Before a shard moves, the application *releases* it: it stops serving the shard, and serialises
+//! its state. The state then goes to the shard's new owner, the *receiver*. A *window* limits the
+//! unacknowledged bytes per receiver.
 //!
 //! Nobody serves a released shard, so its state should not queue behind other states. But the size
 //! of a state is known only after its release. So a node begins with one release per receiver, and
 //! then allows as many as it expects to fit into the window.
 //!
-//! A slow release leaves the link idle. While shards wait for such a release, one more release
-//! begins in each [`Settings::stagger`].
+//! If the application is slow to release a shard, the link sits idle. So while further shards wait,
+//! a timer starts one more release per [`Settings::stagger`]. Each expiry of that timer is called a
+//! *stagger*.
 //!
 //! All receivers share this node's uplink, on which an established transfer can starve a new one.
-//! So states that fill a whole window go to one receiver at a time. A further receiver is admitted
-//! if no shard is released for five staggers, or if the uplink is idle at two staggers in a row.
+//! So states that fill a whole window go to one receiver at a time. One slow receiver must not
+//! block the rest, though. A further receiver is therefore admitted in either of two cases:
+//!
+//! - No shard has been released for five staggers.
+//! - No state was being sent at two staggers in a row.
 
 use core::mem;
 
@@ -27,7 +35,7 @@ pub(super) struct Pacing {
     expected: u32,
     /// The maximum number of concurrent receivers of large states.
     receivers: u32,
-    /// The staggers since the latest release or admission.
+    /// The number of staggers since the latest completed release, modulo `STAGGERS`.
     staggers: u8,
     /// Whether no state was being sent at the latest stagger.
     was_idle: bool,

@@ -1,5 +1,8 @@
 //! Routes the handover around a broken link, through a third member: the *relay*.
 //!
+//! The handover moves shards between members, the *participants*. Below, `p` and `q` are
+//! participants, and the *driver* is the code that runs this state machine.
+//!
 //! ```text
 //! when the driver reports that the route to q has failed: draw another route to q
 //! send each request to q on the current route: directly, or as (TO q, request) to the relay
@@ -9,8 +12,9 @@
 //!
 //! A relay keeps no state, and never holds or acknowledges a shard. To the two ends, a relay is
 //! part of the network: it can only lose, delay or reorder their messages, which the handover
-//! tolerates anyway. So neither a wrong report nor the crash of a relay can give a shard a second
-//! holder. Other participants see no difference, and need not support relays.
+//! tolerates anyway. So a shard never ends up on two nodes because a relay crashes, or because a
+//! working link is reported as failed. Other participants see no difference, and need not support
+//! relays.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -38,7 +42,8 @@ impl<P: Peer> Routes<P> {
         self.0.retain(|to, _| participants.contains(to));
     }
 
-    /// Draws another route. The direct link is a candidate, since it may have recovered.
+    /// Replaces the failed route to `to` with a random other route. If a relay has failed, the
+    /// direct link is a candidate again, since it may have recovered.
     pub(super) fn change(&mut self, context: &mut Cx<'_, P>, to: P, relays: &[P]) {
         let failed = self.0.remove(&to).unwrap_or(to);
         let hops = Vec::from_iter(relays.iter().copied().chain([to]).filter(|it| *it != failed));

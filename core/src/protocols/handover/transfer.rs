@@ -69,7 +69,8 @@ impl Outbound {
         self.0.iter().map(|(shard, it)| (*shard, (it.length() - it.acknowledged) as usize))
     }
 
-    /// Whether a further state would have to wait.
+    /// Whether the window or the limit on transfers is used up, so that a further state would have
+    /// to wait.
     pub(super) fn is_full(&self, settings: &Settings) -> bool {
         self.0.len() >= settings.transfers as usize
             || self.remaining().map(|it| it.1).sum::<usize>() >= settings.window as usize
@@ -153,7 +154,8 @@ impl Inbound {
     ) -> Option<(Position, Option<Bytes>)> {
         let Position { shard, number, offset } = chunk.start;
         let it = self.0.entry(shard).or_default();
-        // Only a higher number starts a transfer, so a duplicate cannot deliver a state twice.
+        // Only a higher transfer number starts a new transfer, so a duplicated chunk cannot deliver
+        // a state twice.
         if number > it.number {
             *it = Incoming { number, ..Incoming::default() };
         }

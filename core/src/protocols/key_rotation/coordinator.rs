@@ -1,5 +1,8 @@
-//! The coordinator's side of key rotation. An operation runs in phases. Each phase sends commands,
-//! and retransmits them until every member has replied or timed out.
+//! The coordinator's side of key rotation, which replaces the cluster's encryption key.
+//!
+//! The *coordinator* is the node that sends commands to the members. An *operation* is one task of
+//! a coordinator, such as advancing a rotation by one step. It runs in phases. Each phase sends
+//! commands, and retransmits them until every member has replied or timed out.
 //!
 //! An operation that advances a rotation first *surveys* the members, asking which keys they have.
 //! It then *fetches* the new key from a member if this node lacks it. Finally, it tells the members

@@ -31,7 +31,8 @@ pub enum Command {
     List,
     /// Change and store your keys, then list them.
     Change(Change),
-    /// Send the secret key that has this id, if it is the next key of a rotation.
+    /// Send the secret key that has this id. A member complies only for the key that it installed
+    /// last, which is the new key of a rotation.
     Fetch(KeyId),
 }
 

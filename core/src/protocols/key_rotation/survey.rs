@@ -1,4 +1,5 @@
-//! What the members have reported about their keys, and which step follows from it.
+//! A *survey* records which encryption keys each member has. The node that coordinates a key
+//! rotation uses it to choose the next step.
 //!
 //! A key rotation has three steps. All members first install the new key, then start to encrypt
 //! with it (which makes it their *active* key), and finally retire the old keys.
@@ -41,7 +42,8 @@ pub enum Progress {
     Uses,
     /// The member encrypts with the new key, has stored that change, and still accepts other keys.
     Stores,
-    /// The member rejects all other keys, but would accept one of them again after a restart.
+    /// The member accepts only the new key. Its storage still holds an old key, though, which it
+    /// would accept again after a restart.
     Refuses,
     /// The member has only the new key.
     Done,
@@ -224,7 +226,7 @@ mod tests {
         Survey((1..).zip(members).map(member).collect())
     }
 
-    /// The ports of members, with their commands.
+    /// Returns the commands for the next step of a rotation to key 2, each with its member's port.
     fn commands(members: &[(&[u8], &[u8])]) -> Vec<(u16, Command)> {
         let commands = survey(members).next_step(key(2)).into_iter();
         commands.map(|(peer, command)| (peer.address().port(), command)).collect()

@@ -1,6 +1,9 @@
 //! Tracks *absentees*: members that this node knows of, but that are missing from its member list.
-//! This happens after this node restarts, or when another process takes over a member's address and
-//! overwrites its entry. An absentee is *displaced* if another known member now has its address.
+//!
+//! Absentees still count towards the cluster size, so that a minority cannot mistake itself for the
+//! whole cluster. A member goes missing after this node restarts, or when another process takes
+//! over a member's address and overwrites its entry. An absentee is *displaced* if another known
+//! member now has its address.
 //!
 //! ```text
 //! function Match(list)
@@ -53,7 +56,8 @@ pub enum Origin {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Place {
     Vacant,
-    /// A process whose name has yet to arrive.
+    /// Another process has the address. Its name has not arrived yet, so it may or may not be the
+    /// restarted absentee.
     Undecided,
     /// Another member has the address. From now on, the absentee is matched only by name.
     Taken,
@@ -99,8 +103,8 @@ impl<P: Peer> Absentee<P> {
         matches!(self.origin, Origin::Stored { .. })
     }
 
-    /// Whether the other members should still have this absentee on their lists, unless it was
-    /// removed from the cluster. Two conditions must hold:
+    /// Whether the other members are expected to list this absentee. If they then do not, the
+    /// cluster has removed it. The result is true if both of these hold:
     /// - The absentee was on the list when this node stored it.
     /// - No other process has taken its address since.
     #[must_use]
@@ -119,9 +123,10 @@ impl<P: Peer> Absentees<P> {
         Self { all, matched: BTreeSet::new() }
     }
 
-    /// Adds an absentee, or replaces the one with the same name. As an exception, the old absentee
-    /// stays if only the new one has left. Replacing it would lower the cluster size, which
-    /// excludes members that have left.
+    /// Adds an absentee, replacing any absentee with the same name.
+    ///
+    /// An absentee that has left never replaces an absentee that has not. Members that have left do
+    /// not count towards the cluster size, so that replacement would lower the size.
     pub(super) fn insert(&mut self, new: Absentee<P>, capacity: usize) {
         match self.all.iter().position(|it| it.name == new.name) {
             Some(index) if new.has_left() && !self.all[index].has_left() => {}
@@ -158,9 +163,9 @@ impl<P: Peer> Absentees<P> {
                 |it: &Listed<P>| it.id == absent.id || it.name.as_ref() == Some(&absent.name);
             !at(&absent.id).is_some_and(|it| is_it(it) && accounts_for(it, absent))
         });
-        // Then match by name alone. Skip list entries that have left, unless the absentee has left
-        // too. Such an entry may be an older process with the same name, so the absentee may still
-        // be running.
+        // Then match by name alone. A list entry in the state "left" may be an older process with
+        // the same name, while the absentee still runs. So such an entry matches only an absentee
+        // that has left too.
         all.retain(|absent| {
             let mut namesakes = named(&absent.name).iter();
             !namesakes.any(|it| (absent.has_left() || !it.has_left) && accounts_for(it, absent))

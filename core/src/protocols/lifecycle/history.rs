@@ -1,5 +1,5 @@
-//! Finds the end of the *history*: the segments of each broadcast stream that existed before this
-//! node was ready.
+//! Finds out which broadcasts were sent before this node was ready, so that a new node can skip
+//! them. These broadcasts are the *history*.
 //!
 //! Each node's broadcasts form a *stream* of numbered *segments*, and that node is the stream's
 //! *origin*. The *head* of a stream is the number of its next segment. A *digest* lists the heads
@@ -93,7 +93,8 @@ pub struct Round;
 
 impl<P: Peer> History<P> {
     /// Creates the state of a node that has not joined. `skips` says whether the node skips
-    /// broadcasts from before it was ready. If not, the history is empty and no search takes place.
+    /// broadcasts from before it was ready. If `skips` is false, the history is empty, and the node
+    /// asks no member for it.
     #[must_use]
     pub fn new(settings: Settings, skips: bool) -> Self {
         let phase = if skips { Phase::Joining } else { Phase::Known };
@@ -119,7 +120,7 @@ impl<P: Peer> History<P> {
         matches!(&self.phase, Phase::Asking { awaited, .. } if awaited.contains(member))
     }
 
-    /// The first segment of an origin that is not history.
+    /// The number of the first segment of `origin` that comes after the history.
     #[must_use]
     pub fn end(&self, origin: &P) -> u64 {
         self.ends.get(origin).copied().unwrap_or(0)

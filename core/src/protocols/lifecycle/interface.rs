@@ -6,6 +6,8 @@
 //!   its member list.
 //! - To *flush* is to wait, before leaving, until the members have received this node's messages.
 //! - The *services* are the other parts of the node, such as broadcast, queries and the map.
+//! - A *client* copies the member list, but does not appear on it.
+//! - Nodes *found* a cluster when they start a new one instead of joining an existing one.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -89,9 +91,11 @@ pub enum Message<P: Peer> {
     /// Asks for a copy of the receiver's member list, which arrives in [pages](Request::Page). The
     /// receiver lists the sender, as it does for an announcement.
     Fetch,
-    /// Asks whether the receiver knows one of the sender's seeds. A node sends this when a peer
-    /// tries to reach an earlier process at the node's address. If the peer knows the seed, both
-    /// belong to the same cluster.
+    /// Asks whether the receiver knows one of the sender's seeds.
+    ///
+    /// The receiver has tried to reach an earlier process at the sender's address, and the sender
+    /// must decide whether to answer. If the receiver knows the seed, both nodes belong to the same
+    /// cluster.
     Inquiry {
         /// A seed of the sender.
         seed: P,
@@ -154,11 +158,11 @@ pub struct List {
     /// Whether the failure detector has lengthened its timeouts because this node seems unhealthy
     /// (Lifeguard).
     pub is_slowed: bool,
-    /// Whether another live member has compatible settings. Needed only while the node
-    /// [seeks](super::Joining::is_seeking) its cluster.
+    /// Whether another live member has compatible settings. The caller needs to compute this field
+    /// only while the node [seeks](super::Joining::is_seeking) its cluster.
     pub is_compatible: bool,
-    /// Whether all other members have left gracefully. Needed only once a node with seeds has
-    /// joined.
+    /// Whether all other members have left gracefully. The caller needs to compute this field only
+    /// once a node with seeds has joined.
     pub is_last: bool,
     /// A hash of the live members.
     pub digest: u32,
@@ -257,8 +261,9 @@ pub enum Request<P: Peer> {
     /// This peer is trying to reach an earlier process at this address (a *recall*). The caller
     /// passes the message to the member list only after [`Notice::Accepted`].
     Recall(P, Recall),
-    /// The node has sent a message. Needed only while there are
-    /// [newcomers](super::Leaving::has_newcomers).
+    /// The node has sent a message. The caller may omit this request unless there are
+    /// [newcomers](super::Leaving::has_newcomers): members that have joined since the previous
+    /// message.
     Sent,
     /// Flushes, and leaves.
     Leave {
@@ -267,10 +272,11 @@ pub enum Request<P: Peer> {
         /// The maximum duration of the flush.
         timeout: Ticks,
     },
-    /// The node has handled a message or a timer completely.
+    /// Lets the life cycle take its next step. The caller sends this request after all parts of the
+    /// node have handled a message or a timer.
     Continue(Work),
-    /// Stops at once. Also follows [`Notice::Leave`], once the departure announcement has been
-    /// sent.
+    /// Stops at once. After a [`Notice::Leave`], the caller sends this request as soon as the
+    /// departure has been announced.
     Close,
 }
 
@@ -280,12 +286,14 @@ pub enum Request<P: Peer> {
 pub enum Notice<P: Peer> {
     /// The member list shall try these addresses.
     Contacts(Vec<P>),
-    /// The member list shall handle the page or the recall.
+    /// The message that was just reported with `Request::Page` or `Request::Recall` may be passed
+    /// on to the member list.
     Accepted {
         /// Whether to treat the sender's list as complete even if it is not.
         as_complete: bool,
     },
-    /// The recall of this peer seems to come from another cluster.
+    /// This peer has tried to reach an earlier process at this address, but seems to belong to
+    /// another cluster.
     OtherCluster(P),
     /// The node has joined. Another [`Request::Continue`] has to follow.
     Joined,

@@ -16,8 +16,9 @@
 //! ```
 //!
 //! A node announces itself to all known members before it copies the list for the last time. So if
-//! two nodes join concurrently, at least one finds the other. Members that stay silent are skipped,
-//! since they may have crashed; they learn of the node by gossip.
+//! two nodes join concurrently, the later of their two copies already contains the other node.
+//! Members that stay silent are skipped, since they may have crashed; they learn of the node by
+//! gossip.
 //!
 //! A client checks a seed's status before accepting that seed's member list.
 
@@ -75,10 +76,11 @@ enum Step<P: Peer> {
 pub(super) enum Fallback {
     /// Waits to reach a seed.
     Wait,
-    /// Waits in case members of an earlier cluster find this node. If all known nodes are waiting
-    /// too, this node polls only its seeds for their status, instead of all nodes.
+    /// Waits in case members of an earlier cluster find this node. Meanwhile, the node keeps asking
+    /// the other nodes for their status. If they are all waiting too, it asks only its seeds.
     WatchSeeds,
-    /// Founds a cluster if all members agree, and have a list with this digest.
+    /// Founds a cluster together with the other nodes, if they all agree and their member lists
+    /// have this hash.
     Cofound { digest: u32 },
     /// Founds a cluster without the members' agreement, because the wait for it has timed out.
     CofoundNow,
@@ -151,7 +153,8 @@ impl<P: Peer> Joining<P> {
         self.waited += u8::from(settings.founding.is_some_and(|limit| self.waited < limit));
     }
 
-    /// Begins joining, once another node has been found. Only a member has to announce itself.
+    /// Begins joining, once another node has been found. Clients and overlay nodes appear on no
+    /// member list, so they finish at once without announcing themselves.
     pub(super) fn begin(&mut self, role: Role) {
         match role {
             _ if !self.is_seeking() => {}

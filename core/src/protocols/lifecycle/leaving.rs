@@ -1,4 +1,5 @@
-//! Graceful departure.
+//! Leaves the cluster gracefully. The node first *flushes*: it waits until the members have
+//! received what it has sent. Only then does it announce its departure.
 //!
 //! ```text
 //! finish joining, if this node sent messages or wrote to the map before it had joined
@@ -11,7 +12,7 @@
 //! wait for the handshakes that are needed to send the announcement
 //! ```
 //!
-//! The *flush* waits for every live member. One acknowledgement would not be enough, because that
+//! The flush waits for every live member. One acknowledgement would not be enough, because that
 //! member might leave before passing the messages on. The flush does not time out while a
 //! subscriber is still catching up, or shards are moving.
 
@@ -35,7 +36,8 @@ pub struct Leaving<P: Peer> {
     /// The members that joined after this node sent its latest message. A flush does not wait for
     /// them.
     newcomers: BTreeSet<P>,
-    /// The members for which the flush waits, each with the first message that it may lack.
+    /// The members for which the flush waits. Each maps to the sequence number of the first message
+    /// of this node that the member may lack.
     pub lagging: BTreeMap<P, u64>,
 }
 
@@ -52,9 +54,11 @@ enum Phase {
 struct Flushing {
     /// Whether acknowledgement requests are due.
     is_due: bool,
-    /// Whether requests have been due at least once, so that the flush has lasted its minimum time.
+    /// Whether the first round of acknowledgement requests has come due. The flush has then lasted
+    /// its minimum time, `flush_delay`.
     has_asked: bool,
-    /// The requests that are left until a member is overdue.
+    /// The remaining rounds of acknowledgement requests before silent members are reported as
+    /// overdue.
     attempts: u8,
     has_timed_out: bool,
 }
@@ -187,9 +191,9 @@ impl<P: Peer> Leaving<P> {
             (flushing.has_asked, flushing.attempts) = (true, flushing.attempts.saturating_sub(1));
             context.set_timer(settings.flush_retry, Timer::FlushRetry);
             self.lagging.retain(|id, _| context.neighborhood().contains(id));
-            // Send no request while a message is waiting for confirmation. That message has its own
-            // acknowledgement request. A member remembers only one request per sender, so a new one
-            // would overwrite it.
+            // Send no `Flush` while the application awaits the delivery confirmation of a message.
+            // That confirmation has already asked the members for an acknowledgement. A member
+            // remembers only one such request per sender, so `Flush` would overwrite it.
             for (&member, &next) in self.lagging.iter().filter(|_| !work.is_confirming) {
                 context.send(Message::Flush { next }, &[member]);
             }

@@ -28,9 +28,11 @@ const ASKED: usize = 16;
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Namesakes<P: Peer> {
-    /// The members that have not answered, each with the newer process and the number of attempts.
+    /// The older members that have not answered. Each maps to the newer process with the same name,
+    /// and to the number of times that it was asked.
     silent: BTreeMap<P, (P, u8)>,
-    /// The members that have answered, each with the newer process.
+    /// The older members that have answered, and so still run. Each maps to the newer process with
+    /// the same name.
     twins: BTreeMap<P, P>,
 }
 
@@ -45,7 +47,8 @@ impl<P: Peer> Namesakes<P> {
     /// crashed member anyway.
     pub const ATTEMPTS: u8 = 8;
 
-    /// The newest process with the same name that has run at the same time as this member.
+    /// Returns the newer process that shares this member's name, if both are known to have run at
+    /// the same time.
     #[must_use]
     pub fn twin(&self, member: &P) -> Option<P> {
         self.twins.get(member).copied()

@@ -5,12 +5,13 @@
 //! list](super::absentees). Otherwise the first nodes of a restarted cluster would believe that
 //! they are the whole cluster. It also stops counting in two other cases:
 //! - The retention time for failed members has passed.
-//! - This node has joined a peer that never restarted, and that peer no longer lists the remembered
-//!   member.
+//! - This node has joined a peer that kept running while this node restarted, and that peer no
+//!   longer lists the remembered member. The cluster has then removed the member.
 //!
-//! Members that had left gracefully do not count towards the size, but key rotations wait for them.
-//! They also serve as extra seeds (addresses to join through). This matters after a whole cluster
-//! shuts down: the last node has seen all others leave, and must find them again when it restarts.
+//! Members that had left gracefully do not count towards the size, but they are still remembered,
+//! because a rotation of the cluster's key waits for them. They also serve as extra seeds
+//! (addresses to join through). This matters after a whole cluster shuts down: the last node has
+//! seen all others leave, and must find them again when it restarts.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -34,7 +35,7 @@ pub struct Remembered<P: Peer> {
     is_searching: bool,
     /// Whether a remembered member has answered.
     has_met_one: bool,
-    /// Whether the node has met a remembered member that kept running.
+    /// Whether the node has met a remembered member that has not restarted since it was stored.
     has_met_survivor: bool,
 }
 

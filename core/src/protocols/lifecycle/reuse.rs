@@ -70,8 +70,9 @@ impl Recipient<'_> {
     pub(super) fn evidence_for(&self, Recall { name, is_remembered }: &Recall) -> Evidence {
         let Self { is_founder, has_joined, .. } = *self;
         let is_other = name.as_ref().is_some_and(|it| it != self.name);
-        // Covers the case that both nodes have restarted, and each is looking for the members that
-        // it remembers. The sender may have a new address, so the receiver cannot recognise it.
+        // Both nodes may have restarted, and each may be looking for the members that it remembers.
+        // If the sender has a new address, the receiver cannot recognise it. But the sender may
+        // well be one of the members that the receiver still misses.
         let is_awaited = *is_remembered && !self.name.is_empty() && self.awaits_members;
         match () {
             () if self.knows_sender => Evidence::Enough,

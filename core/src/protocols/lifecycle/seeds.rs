@@ -49,9 +49,11 @@ impl<P: Peer> Seeds<P> {
         self.others.iter().any(|seed| seed.shares_place_with(peer))
     }
 
-    /// Whether the node is in its startup period, in which others may still answer or find it. The
-    /// period restarts with each new seed, and with each datagram for an earlier process at this
-    /// address.
+    /// Whether the node is in its startup period.
+    ///
+    /// The period restarts when a seed is added, to give that seed time to answer. It also restarts
+    /// when a datagram arrives for an earlier process at this address, which shows that a former
+    /// cluster is looking for this node.
     #[must_use]
     pub fn has_just_started(&self) -> bool {
         self.has_just_started

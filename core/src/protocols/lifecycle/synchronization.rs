@@ -79,7 +79,8 @@ pub enum Request<P: Peer> {
     Attempt(Replica<P>),
     /// The node is no longer ready, or the replica is synchronised.
     Stop,
-    /// The digest of a synchronised replica has arrived.
+    /// A neighbour whose replica is synchronised has sent its digest (a summary of that replica).
+    /// So there is a replica to catch up with, and the node keeps waiting.
     Digest,
     /// The replica has every entry that this neighbour's replica had.
     Agreed(P),
@@ -101,7 +102,8 @@ pub enum Notice<P: Peer> {
 pub enum Timer {
     /// No attempt is due.
     Attempt,
-    /// The stall timeout has not expired. It restarts whenever there is a reason to keep waiting.
+    /// The node still waits for a synchronised neighbour (`Settings::timeout`). This timer restarts
+    /// whenever there is a reason to keep waiting.
     Quiet,
     /// A member may have entries that this node lacks.
     Uncertain,
@@ -166,8 +168,9 @@ impl<P: Peer> Synchronization<P> {
         }
     }
 
-    /// Narrows `others` to the node's own zone while that zone is preferred. The stall timeout
-    /// starts only once all zones may be asked.
+    /// Narrows `others` to the node's own zone while that zone is preferred. Meanwhile
+    /// `Timer::Quiet` keeps restarting, so that the node does not give up before it has asked other
+    /// zones.
     fn nearest(
         &mut self,
         context: &mut Context<'_, P, Self>,

@@ -1,4 +1,4 @@
-//! A leaf of a [`Tree`](super::tree::Tree).
+//! A leaf of a [`Tree`](super::tree::Tree), the ordered set that stores the replicated map.
 //!
 //! The layout minimises cache misses, which dominate the cost of a large map. Items are stored
 //! unsorted, and only their 8-byte *slots* are kept in key order. An item's *rank* is its position

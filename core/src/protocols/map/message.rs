@@ -2,9 +2,10 @@
 //!
 //! New entries are pushed to the other nodes. To repair losses, nodes also exchange digests. If the
 //! digests differ, one node runs a *pass*: it compares the *fingerprints* (hashes) of key ranges
-//! with its peer, splits the ranges that differ, and fetches the small ones. A *probe* is the
-//! question about one range. A *dot* is the unique id of a write. The *floor* is an upper bound on
-//! the timestamps of the tombstones that a replica has purged.
+//! with its peer. It splits each differing range until the parts are small enough to fetch.
+//!
+//! A *probe* is the question about one range. A *dot* is the unique id of a write. The *floor* is
+//! an upper bound on the timestamps of the tombstones that a replica has purged.
 
 use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
@@ -137,10 +138,11 @@ pub(super) enum Reply {
     },
     Entries {
         entries: Vec<Entry>,
-        /// A fetch lists the dots of the asker's entries. These are the ones that the responder
-        /// knows to be deleted or replaced: it has seen the dot, but no longer holds the entry.
+        /// The dots from the `Fetch` probe whose entries have been deleted or replaced. The
+        /// responder knows this because it has seen these dots, but no longer holds their entries.
         dead: Vec<Dot>,
-        /// The asker's dots that are new to the responder. The asker should send it those entries.
+        /// The dots from the `Fetch` probe that the responder has never seen. The asker should send
+        /// the corresponding entries to the responder.
         unknown: Vec<Dot>,
         rest: Option<Vec<u8>>,
     },

@@ -116,8 +116,8 @@ impl<P: Peer> Map<P> {
         tree.split(&range, branching).into_iter().map(probe).collect()
     }
 
-    /// Answers a query (line 18). A fetch that does not fit the answer gets `Differs`, so that it
-    /// is repeated.
+    /// Answers a query (line 18). Once the answer has reached its size limit, each further fetch
+    /// gets the reply `Differs`, which makes the asker request that range again.
     pub(super) fn answer(&self, query: Query) -> Answer {
         let (entries, intervals) = (&self.replica.entries, &self.replica.seen().intervals);
         let mut capacity = u64::from(self.settings.batch).max(1);
@@ -183,9 +183,10 @@ impl<P: Peer> Map<P> {
             };
             differing.extend(rest.map(|start| Range { start, end: range.end }));
         }
-        // The peer may lack an entry whose dot is not yet marked as seen here, for example after an
-        // interrupted pass. The peer would not notice that it is behind, because it judges by the
-        // number of seen dots. So ask it explicitly to pull.
+        // A peer normally pulls when this node has seen more dots than the peer. But after an
+        // interrupted pass, this node can hold entries whose dots it has not marked as seen. If the
+        // peer lacks such an entry, the dot counts do not reveal it. So ask the peer explicitly to
+        // pull.
         pass.is_peer_stale |= lacking.iter().any(|it| !self.replica.seen().contains(it.dot()));
         // Send at most one batch. The peer fetches the rest in its own pass.
         let (entries, _) = take(lacking.iter(), Entry::size, &mut self.settings.batch.into());

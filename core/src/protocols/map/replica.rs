@@ -1,8 +1,8 @@
-//! The state that replicas exchange and store.
+//! A *replica*: one node's copy of the replicated map, as it is compared with peers and stored.
 //!
-//! It consists of the entries, the *dots* (write ids) seen so far, and the *floor*, an upper bound
-//! on the timestamps of purged entries. An entry is *dead* if its dot has been seen but the entry
-//! is no longer held. A dead entry is never accepted again.
+//! A replica consists of the entries, the *dots* (write ids) seen so far, and the *floor*, an upper
+//! bound on the timestamps of purged entries. An entry is *dead* if its dot has been seen but the
+//! entry is no longer held. A dead entry is never accepted again.
 
 use alloc::collections::BTreeSet;
 

@@ -1,5 +1,8 @@
-//! The set of writes that a replica has seen. A write is identified by a *dot*: its writer and a
-//! counter. The set is stored as intervals of counters per writer.
+//! The set of writes that a replica of the map has seen. The replica ignores any write in this set,
+//! so a deleted value cannot return.
+//!
+//! A write is identified by a *dot*: its writer and a counter. The set is stored as intervals of
+//! counters per writer.
 
 use core::fmt;
 

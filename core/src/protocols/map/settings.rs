@@ -23,8 +23,8 @@ pub struct Settings {
     pub tick: Ticks,
     /// The time between two digests.
     pub period: Ticks,
-    /// How many periods an anti-entropy pass waits for an answer. Also how long a full replica
-    /// pauses anti-entropy.
+    /// How many periods an anti-entropy pass waits for an answer. A full replica also pauses
+    /// anti-entropy for this many periods.
     pub timeout: u8,
     /// The size after which a message takes no further entries; at most 256 KiB.
     pub batch: u32,
@@ -39,8 +39,11 @@ pub struct Settings {
     /// How long a tombstone is kept. It is purged after one to two times this duration.
     pub retention: Ticks,
     /// Limits the memory for the ids of seen writes, counted in [intervals](super::Seen). Each
-    /// writer needs at least one interval. At half the limit, this node refuses local writes unless
-    /// it has written before. At the limit, it accepts remote writes only through anti-entropy.
+    /// process that has ever written needs at least one interval.
+    ///
+    /// At half the limit, a node that has not written since it started refuses local writes, since
+    /// they would add an interval. At the limit, a node ignores the writes that other nodes push,
+    /// and fetches them by anti-entropy instead.
     pub intervals: u32,
     /// The fanout of the relay tree for bulk writes.
     #[doc(hidden)]
@@ -107,7 +110,7 @@ pub enum Timer {
     Batch,
     /// Sends a digest.
     Period,
-    /// Purges the tombstones that were held when it was armed.
+    /// Purges the tombstones that the replica held when this timer was armed.
     Purge,
     /// No bulk writes have arrived through the relay tree for a quarter of a period.
     #[doc(hidden)]
@@ -128,8 +131,8 @@ pub enum Request<P: Peer> {
     Compare(P),
     /// Declares the replica synchronised. Used when there is no synchronised node to copy from.
     Synchronized,
-    /// The driver dropped a message with entries for lack of memory. The replica then counts as
-    /// full.
+    /// The driver, which runs this protocol, lacked the memory for an incoming message with entries
+    /// and dropped it. The replica then counts as full.
     Overflow,
     /// Sets the members of the relay tree. When this node writes a lot (*bulk writes*), these
     /// members forward its writes to each other. The remaining members receive them in the ordinary

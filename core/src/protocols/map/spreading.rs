@@ -1,4 +1,5 @@
-//! How new writes reach the other nodes: line 3 of [`map`](super).
+//! Sends new writes of the replicated map to the other nodes: line 3 of the pseudo-code in
+//! [`map`](super).
 //!
 //! Normally a node *mails* its writes: it sends them straight to all members, which takes few hops
 //! but many copies. A node that writes a lot switches to *bulk mode*, and sends its writes down a
@@ -30,13 +31,13 @@ use crate::protocols::fanout::Route;
 use crate::protocols::map::{Entry, Map, Message, Spread, Timer};
 use crate::{Context, Peer, Ticks};
 
-/// A node switches to bulk mode while its recent writes exceed `batch / BULK` bytes. With the
-/// default settings this is 32 KiB, which costs 1 MiB if sent directly to 32 members.
+/// A node switches to bulk mode while its recent writes exceed `settings.batch / BULK` bytes. With
+/// the default settings this is 32 KiB, which costs 1 MiB if sent directly to 32 members.
 const BULK: u32 = 8;
 
-/// Bulk writes are sent in messages of `batch / BULK_SPLIT` bytes. Smaller messages reduce latency,
-/// since a relay forwards only whole messages. At this size, a route with a thousand members still
-/// adds less than 10 % overhead.
+/// Bulk writes are sent in messages of `settings.batch / BULK_SPLIT` bytes. Smaller messages reduce
+/// latency, since a relay forwards only whole messages. At this size, a route with a thousand
+/// members still adds less than 10 % overhead.
 const BULK_SPLIT: u32 = 4;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -102,8 +103,8 @@ impl<P: Peer> Map<P> {
         self.mail(context, entries, members);
     }
 
-    /// Sends entries to each member. Beyond the fanout, the members are split into groups, and one
-    /// member of each group relays.
+    /// Sends entries to each member. If there are more members than the fanout, they are split into
+    /// groups. The first member of each group then relays the entries to the rest of that group.
     fn mail(&self, context: &mut Context<'_, P, Self>, entries: Vec<Entry>, mut members: Vec<P>) {
         let fanout = self.settings.spread.fanout();
         if members.len() <= fanout {
@@ -155,9 +156,9 @@ impl<P: Peer> Map<P> {
             relay.retain(|member| context.neighborhood().contains(member));
             self.mail(context, entries.clone(), relay);
         }
-        // `seen` stores write ids as intervals, so each out-of-order write may add one. At the
-        // limit, ignore incoming writes. A later pass fetches them, and also closes the gaps
-        // between the intervals.
+        // `seen` stores write ids as intervals, and each out-of-order write may add an interval.
+        // Once the number of intervals reaches its limit, ignore incoming writes. A later pass
+        // fetches these writes, and also closes the gaps between the intervals.
         if self.replica.seen().len() < self.settings.intervals as usize {
             entries
                 .retain(|it| !self.replica.seen().contains(it.dot()) && self.receive(context, it));

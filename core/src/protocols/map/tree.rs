@@ -1,4 +1,5 @@
-//! An ordered set that knows the fingerprint of any range: a B+ tree of two levels.
+//! The ordered set that stores a replica of the map: a B+ tree of two levels, which can compute the
+//! fingerprint of any key range.
 //!
 //! A *fingerprint* is a hash that replicas compare to find differences. A set's fingerprint is the
 //! sum of its items' fingerprints, so an update costs one addition. A leaf's *bound* is the lowest
@@ -46,8 +47,8 @@ pub(super) struct Range {
 /// leaves.
 #[derive(Clone)]
 pub(super) struct Tree<T> {
-    /// The leaves, in key order. The first leaf's bound is the empty key. Only a sole leaf can be
-    /// empty.
+    /// The leaves, in key order. The first leaf's bound is the empty key. A leaf can be empty only
+    /// if the tree has no other leaf.
     leaves: Vec<Leaf<T>>,
     /// The first 32 bytes of each leaf's bound, starting with the second leaf. A search uses this
     /// compact array to avoid reading the leaves themselves.
@@ -274,7 +275,8 @@ mod tests {
 
     type Pair = ([u8; 40], u8);
 
-    /// Many keys have equal heads, in the tree and in a leaf.
+    /// Builds keys that share long prefixes. Searches then cannot rely on the cached first bytes of
+    /// a key, and must compare whole keys.
     fn key(number: u16) -> [u8; 40] {
         let mut key = [0; 40];
         (key[1], key[30], key[39]) =

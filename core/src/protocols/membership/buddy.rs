@@ -1,4 +1,5 @@
-//! Lifeguard's buddy system: a node learns at once of a suspicion that it should refute.
+//! The buddy system of Lifeguard, an extension of SWIM: a suspected member is told of the suspicion
+//! directly, so that it can refute it without waiting for gossip.
 //!
 //! A *record* states a member's state and its incarnation number. A member refutes a record about
 //! itself by announcing that it is alive, with a higher incarnation.
@@ -12,8 +13,8 @@
 //! Lifeguard does this for pings to suspected members. Here a node that was declared failed or was
 //! forgotten is notified as well, so it rejoins on the first message that reaches it.
 //!
-//! A node with a full list asks no node to rejoin. Two nodes with full lists would otherwise
-//! introduce themselves to each other for ever.
+//! If a node's member list is at capacity, it sends such records only to live members. Otherwise
+//! two nodes without room for each other would keep asking each other for introductions for ever.
 
 use crate::protocols::membership::{Kind, Membership, Record, State};
 use crate::{Context, Peer};
@@ -37,9 +38,11 @@ impl<P: Peer> Membership<P> {
 
     /// The record that `peer` should refute, or `None` if there is nothing to refute.
     ///
-    /// The record may describe a later process at the same address. If the list has only an earlier
-    /// process, `peer` is treated as unknown. That happens when another layer hears from a
-    /// restarted peer first.
+    /// The list holds one process per address, which may differ from `peer`:
+    ///
+    /// - If the listed process is newer than `peer`, the record describes that process.
+    /// - If the listed process is older, `peer` is treated as unknown. This happens when `peer` has
+    ///   restarted, and another layer hears from it before the membership protocol does.
     pub(super) fn record_to_refute(&self, peer: &P) -> Option<Record<P>> {
         if peer.is_contact() || self.is_full && !self.members.is_live(peer) {
             return None;

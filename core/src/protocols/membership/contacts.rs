@@ -8,8 +8,8 @@
 //!       double the backoff, up to a maximum
 //! ```
 //!
-//! Retries never stop, so a cluster that has lost a seed finds it again, and with it all nodes that
-//! share the seed. A node that has a member list tries at most one seed per period.
+//! Retries never stop. So after a partition, nodes that share a seed find each other again through
+//! that seed. A node that already has a complete member list tries at most one seed per period.
 
 use alloc::vec::Vec;
 

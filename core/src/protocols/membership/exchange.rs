@@ -23,9 +23,9 @@
 //! - **Merging two clusters** also uses this mechanism: a node meets a member of the other cluster,
 //!   and each copies the other's list. They gossip what they learn to their own clusters.
 //! - **Conflicting reports.** A copied list may report a live member as failed or suspected. The
-//!   node then suspects that member, and tells it so that it can refute the report. During a merge,
-//!   the node only tells the member. Such reports are expected then, because each side of a
-//!   partition has declared the other failed.
+//!   copying node tells that member, so that the member can refute the report. Normally the node
+//!   also suspects the member. It does not while two clusters merge: each side of a healed
+//!   partition has declared the other failed, so such reports mean little.
 
 use serde::{Deserialize, Serialize};
 

@@ -15,8 +15,8 @@
 //!   else if q's own list is complete then the copy is complete
 //! ```
 //!
-//! A member that is still joining may have an incomplete list, which it signals with a `digest` of
-//! 0. The client then starts over in the next period.
+//! A member that is still joining may have an incomplete list. It then sets `digest`, the hash of
+//! its list, to 0 in its messages, and the client starts over in the next period.
 //!
 //! A client never announces itself, so it is on no member list, and no node waits for it. Its copy
 //! is a snapshot, which does not follow later changes.
@@ -130,7 +130,8 @@ impl<P: Peer> Protocol<P> for Guest<P> {
         let is_other = |it: &Record<P>| !it.peer.names_no_process() && !is_me(it);
         for Record { peer, state, profile, .. } in records.into_iter().filter(is_other) {
             let profile = profile.map(|known| known.profile).unwrap_or_default();
-            // Members that do not fit into the view are skipped; a search does not need them all.
+            // Members beyond the neighbourhood's capacity are skipped. A client can run a search
+            // without knowing all members.
             if state.is_live() && context.add_neighbor(peer).is_ok() {
                 self.members.push((peer, profile));
             } else if state == State::Failed && self.failed.len() < most {

@@ -12,8 +12,8 @@ use crate::protocols::membership::{
 };
 use crate::{Change, Context, Peer};
 
-/// How many times a node reclaims its address from a newer node with the same address. Two claims
-/// are enough for both nodes to learn of the conflict.
+/// How many times a node raises its incarnation to displace a newer node with the same address. Two
+/// such *claims* are enough for both nodes to learn of the conflict.
 const CLAIMS: u8 = 2;
 
 impl<P: Peer> Membership<P> {
@@ -91,10 +91,12 @@ impl<P: Peer> Membership<P> {
         self.members.get(peer).is_some_and(|it| it.age >= shortest.saturating_sub(1).max(2))
     }
 
-    /// Returns whether to accept a record with the maximum incarnation. A member has no higher
-    /// incarnation with which to refute such a record. So third parties are believed only if they
-    /// say that the member is alive. The member itself is always believed. If it says that it is
-    /// alive, its suspicion or failure ends.
+    /// Returns whether to accept a record with the maximum incarnation.
+    ///
+    /// A member has no higher incarnation with which to refute such a record. So a record from a
+    /// third party is accepted only if it reports the member as alive. A record from the member
+    /// itself is always accepted. If that record says "alive", it ends the member's suspicion or
+    /// failure.
     pub(super) fn admit_max_incarnation(&mut self, from: P, record: &Record<P>) -> bool {
         let (is_own, is_alive) = (record.peer == from, record.state == State::Alive);
         if is_own && is_alive {
@@ -196,7 +198,9 @@ impl<P: Peer> Membership<P> {
                 self.claims += 1;
             }
         }
-        // Other members give a restarted node the incarnation of its predecessor.
+        // When a node restarts, other members list it as alive, with the incarnation of the
+        // previous process at its address. Such a record is no accusation, so this node only adopts
+        // the incarnation.
         let is_replacement = record.peer == me && record.state == State::Alive;
         if record.peer == me && !is_replacement {
             context.notify(Notice::Refuted(from));

@@ -22,9 +22,9 @@
 //! An ack that arrives through a relay leaves the score unchanged, since it points to a network
 //! problem rather than a slow node.
 //!
-//! Lifeguard also raises the score for every failed probe. This implementation does not if a relay
-//! has sent a NACK, which shows that this node receives messages in time. Otherwise one member's
-//! crash would slow down the others, especially in small clusters.
+//! Lifeguard also raises the score for every failed probe. This implementation leaves the score
+//! unchanged if a relay has sent a NACK, because the NACK shows that this node receives messages in
+//! time. Otherwise one member's crash would slow down the others, especially in small clusters.
 
 use serde::{Deserialize, Serialize};
 

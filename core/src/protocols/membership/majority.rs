@@ -5,9 +5,10 @@ use alloc::collections::BTreeSet;
 use crate::protocols::membership::Profile;
 use crate::reach::Uncertainty;
 
-/// Returns `None` if the live members outnumber the failed ones, and `NoMajority` otherwise. A
-/// failed member is not counted if a live member has the same name, since that means it has
-/// restarted.
+/// Returns `None` if the live members outnumber the failed members, and `NoMajority` otherwise.
+///
+/// A failed member is not counted if a live member has the same name. The live member is then taken
+/// to be the same node after a restart.
 pub(super) fn check<'a>(
     live: impl Iterator<Item = &'a Profile> + Clone,
     failed: impl Iterator<Item = &'a Profile>,

@@ -34,8 +34,8 @@ pub struct Member<P: Peer> {
     /// The periods since the member's state or profile changed; at most [`Settings::remember`].
     /// Always 0 while the member is alive.
     pub age: u16,
-    /// The number of consecutive probes that the member acknowledged only indirectly; at most
-    /// [`Settings::detours`].
+    /// The number of consecutive probes that the member acknowledged only through other members; at
+    /// most [`Settings::detours`].
     pub detours: u8,
 }
 
@@ -79,7 +79,8 @@ impl<P: Peer> Member<P> {
 #[serde(bound = "", from = "Vec<Member<P>>")]
 pub struct Members<P: Peer> {
     list: Vec<Member<P>>,
-    /// The peers of the list, and an index of them.
+    /// The peer of each entry in `list`, in the same order. `by_address` finds positions in this
+    /// vector.
     peers: Vec<P>,
     by_address: PeerIndex,
     /// How many are alive or suspected.
@@ -298,8 +299,9 @@ impl<P: Peer> Members<P> {
         }
         let (mut failed, mut is_over) = (Vec::new(), false);
         for member in self.list.iter_mut().filter(|member| member.state != State::Alive) {
-            // A slow node stretches its period, so `periods` can exceed 1. An entry of age 0 may
-            // have changed at the very end of that time, so it ages by only 1.
+            // A slow node lengthens its probe interval (Lifeguard), so one call can cover several
+            // `periods`. An entry of age 0 has changed since the last call, perhaps only a moment
+            // ago. So it ages by only 1.
             let passed = if member.age == 0 { 1 } else { periods.into() };
             member.age = settings.remember.min(member.age.saturating_add(passed));
             if let State::Suspected { confirmations } = member.state {

@@ -16,8 +16,9 @@
 //!   sent[record] ← sent[record] + 1
 //! ```
 //!
-//! The last function ends dissemination early once most nodes have the update. The few that miss it
-//! are repaired by anti-entropy ([`exchange`](super::exchange)).
+//! Duplicates become frequent once most nodes have an update, so `Repeated` ends dissemination
+//! early. The few nodes that miss the update get it by anti-entropy
+//! ([`exchange`](super::exchange)).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -59,7 +60,7 @@ impl<P: Peer> News<P> {
         self.queue.is_empty()
     }
 
-    /// Whether more updates are queued than a message can hold.
+    /// Whether more updates are queued than a message of the default size can hold.
     #[must_use]
     pub fn is_flooded(&self) -> bool {
         self.queue.len() > MAX_RECORDS / 2

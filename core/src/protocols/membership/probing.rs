@@ -133,8 +133,8 @@ impl<P: Peer> Probing<P> {
         Some(self.waiting.swap_remove(index))
     }
 
-    /// Ends the probe that has lasted `lifetime` periods. If it has no ack, returns it and cancels
-    /// the later probes of its member.
+    /// Ends the oldest probe once it has lasted `lifetime` periods. Returns that probe if it was
+    /// never acknowledged, and then also cancels the later probes of the same member.
     pub fn end_oldest(&mut self, lifetime: u8) -> Option<Probe<P>> {
         if self.probes.len() < usize::from(lifetime.max(1)) {
             return None;
@@ -163,9 +163,8 @@ impl<P: Peer> Probing<P> {
         Some(probe)
     }
 
-    /// Whether the relays of some probe seem unreachable: at least half of them sent no NACK. Only
-    /// unacknowledged probes from earlier periods count. This suggests an outage of more members
-    /// than just the target.
+    /// Whether an outage seems to affect more members than just a probe's target. That is the case
+    /// if a probe from an earlier period has no ack, and at least half of its relays sent no NACK.
     pub(super) fn lacks_relays(&self) -> bool {
         let mut failed = self.probes.iter().rev().skip(1).filter(|probe| !probe.is_answered);
         failed.any(|probe| probe.asked > 0 && probe.confirmed <= probe.asked / 2)

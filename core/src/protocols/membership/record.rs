@@ -28,7 +28,8 @@ pub enum State {
     /// The member has missed a probe. It is declared failed unless it refutes the suspicion in
     /// time.
     Suspected {
-        /// How many other nodes have probed it too; at most [`MAX_CONFIRMATIONS`].
+        /// How many other nodes have also probed the member; at most [`MAX_CONFIRMATIONS`]. More
+        /// confirmations shorten the time until the member is declared failed.
         confirmations: u8,
     },
     /// The member has failed.

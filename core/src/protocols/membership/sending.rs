@@ -8,8 +8,10 @@ use alloc::vec::Vec;
 use crate::protocols::membership::{Kind, MAX_RECORDS, Membership, Message, Record, State};
 use crate::{Context, MAX_CHANGES, Peer};
 
-/// The maximum number of records in a page. A client adds every member of a page to its neighbours
-/// at once, plus the page's sender. One message may cause at most `MAX_CHANGES` such changes.
+/// The maximum number of records in a page.
+///
+/// A *client* (a node that copies the list without joining) adds a neighbour for each record of a
+/// page, and one for the page's sender. One message may add at most `MAX_CHANGES` neighbours.
 const PAGE_RECORDS: usize = MAX_CHANGES - 1;
 
 impl<P: Peer> Membership<P> {
@@ -19,9 +21,9 @@ impl<P: Peer> Membership<P> {
         Message { kind, digest, records }
     }
 
-    /// Sends a message with these records and with queued updates. If the receiver is not listed as
-    /// alive, a record that says so comes first, so that the receiver can refute it. Records that
-    /// do not fit are left out.
+    /// Sends a message with these records and with queued updates. If this node does not list the
+    /// receiver as alive, the message starts with a record about the receiver, which the receiver
+    /// can then refute. Records that do not fit are left out.
     pub(super) fn send(
         &mut self,
         context: &mut Context<'_, P, Self>,

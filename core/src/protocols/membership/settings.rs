@@ -75,9 +75,11 @@ pub struct Settings {
     /// The number of failed and departed members that can be retained beyond the capacity for live
     /// ones.
     pub remembered: u32,
-    /// The number of possible initial profile versions. Each node picks one at random. The digest
-    /// covers versions but not addresses, so the random versions are what distinguishes the members
-    /// in it.
+    /// The number of possible initial profile versions. Each node picks its first version at
+    /// random.
+    ///
+    /// The digest hashes the members' versions, but not their addresses. If all nodes started with
+    /// the same version, two lists with different members could have the same digest.
     pub versions: u32,
     /// The maximum message size in bytes, excluding framing and the byte that each enclosing stack
     /// adds. Smaller values are raised to [`MIN_MESSAGE`]. It limits the length of profiles
@@ -201,8 +203,8 @@ pub enum Notice<P: Peer> {
         /// The reason.
         cause: Cause,
     },
-    /// The member has refuted a suspicion, or its failure. In the second case it is a neighbour
-    /// again.
+    /// The member was suspected or declared failed, and has proved to be alive. If it had been
+    /// declared failed, it becomes a neighbour again.
     Recovered(P),
     /// The member has failed, and is no longer a neighbour.
     Failed {
@@ -221,8 +223,10 @@ pub enum Notice<P: Peer> {
     /// Name conflict: the member has the same name as this node. It receives this notice too.
     SameName(P),
     /// Address conflict: another running node claims this node's address. Both nodes get this
-    /// notice. The value normally identifies the other node. It identifies this node if the members
-    /// have already overwritten the other node's entry.
+    /// notice.
+    ///
+    /// The value is normally the other node's id. If the members have already replaced the other
+    /// node's entry with an entry for this node, the value is this node's own id.
     SameAddress(P),
     /// The member is reachable only indirectly: this node's pings or their acks are lost, while
     /// those of relays arrive. Check firewalls, routes and the advertised address.

@@ -1,7 +1,9 @@
-//! The suspicion timeout: how long a suspected member has to refute (Lifeguard's LHA-Suspicion).
+//! The suspicion timeout: how long a suspected member has to prove that it is alive before it is
+//! declared failed (Lifeguard's LHA-Suspicion).
 //!
 //! Below, `n` is the number of live members, `s` is `Settings::suspicion`, and `c` is
-//! `Settings::confirmations`.
+//! `Settings::confirmations`. `confirmations` counts the other members that have also probed the
+//! suspect.
 //!
 //! ```text
 //! least   ← s + log4(n) periods                ▷ Gossip takes longer in larger clusters

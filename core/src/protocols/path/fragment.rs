@@ -18,9 +18,11 @@ use super::packet::{Chunk, varint_len};
 use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, Writer, encode_message};
 
-/// The tag byte that starts a fragment. Each application-defined protocol has its own stream of
-/// frames, tagged with one of the next `MAX_PROTOCOLS` byte values. No broadcast message begins
-/// with any of these values.
+/// The tag byte that starts a fragment within a chunk.
+///
+/// The next `MAX_PROTOCOLS` byte values also start fragments: one value per application-defined
+/// protocol, since each has its own stream of frames. No broadcast message begins with any of these
+/// values.
 pub(crate) const FRAGMENT: u8 = 0x40;
 
 /// The maximum frame size: enough for a batch of map entries plus one value of the maximum size, 1
@@ -30,7 +32,8 @@ const MAX_FRAME: usize = 2 << 20;
 /// The maximum header size: tag (1), flags (1), varint position (10), varint length (3).
 const OVERHEAD: usize = 1 + 1 + 10 + 3;
 
-/// An encoded frame. It may end with a payload that it shares with other frames.
+/// An encoded frame, which consists of `head` followed by `tail`. Several frames can share one
+/// large payload as their `tail` without copying it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Bulk {
     head: Bytes,
@@ -172,7 +175,7 @@ impl Content {
     }
 }
 
-/// A part of a frame, and its position.
+/// A part of a frame, with its byte offset in the path's stream of frames.
 #[derive(Debug, Deserialize)]
 pub struct Fragment(u64, Chunk);
 

@@ -1,7 +1,12 @@
 //! Path MTU discovery (RFC 8899): finds out how large the packets to one peer may be.
 //!
-//! Every path carries packets of the *base* size, which follows from `max_datagram`. A *probe* is a
-//! padded packet of a larger size that the network must not fragment.
+//! A *path* is the connection to one peer. Every path carries packets of the *base* size, which
+//! follows from the setting `max_datagram`. A *probe* is a padded packet of a larger size that the
+//! network must not fragment.
+//!
+//! Below, `size` is the largest size that is known to work, and the *candidates* are the fixed
+//! sizes to try. `suspect` is the size that was in use when a packet was lost. Each such loss
+//! starts a new search, and `search` is the number of the current one.
 //!
 //! ```text
 //! 1: function Probe()              ▷ While bulk data is in flight, at growing intervals
@@ -14,9 +19,10 @@
 //! 8:   suspect ← size;  size ← base;  search ← search + 1
 //! ```
 //!
-//! RFC 8899 waits for several losses before it assumes a black hole. Here the first loss suspends
-//! large packets, so a path that shrinks costs no more than one retransmission. If the loss had
-//! another cause, the next probe restores the size after one round trip.
+//! RFC 8899 waits for several losses before it assumes a *black hole*, a path that silently drops
+//! large packets. Here the first loss suspends large packets, so a path that shrinks costs no more
+//! than one retransmission. If the loss had another cause, the next probe restores the size after
+//! one round trip.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,9 +31,10 @@ use crate::wire::{Malformed, Reader, Wire, Writer};
 /// The largest packet size that is tried, in bytes.
 pub(crate) const LARGEST: usize = 8800;
 
-/// The packet sizes for MTUs of 9,000, 8,500 and 3,900 bytes. Each leaves 200 bytes for IPv6 and UDP
-/// (48), encryption (32), an envelope (22), the frame's header (56) and the fields of a probe (10).
-/// An MTU of 1,500 has no candidate, since filling it made no measurable difference.
+/// The packet sizes for MTUs of 9,000, 8,500 and 3,900 bytes. Each leaves 200 bytes for IPv6 and
+/// UDP (48), encryption (32), an envelope (22), the frame's header (56) and the fields of a probe
+/// (10). There is no candidate for an MTU of 1,500, since such packets were not measurably faster
+/// than packets of the base size.
 const CANDIDATES: [usize; 3] = [LARGEST, 8300, 3700];
 
 static PADDING: [u8; LARGEST] = [0; LARGEST];
@@ -44,7 +51,8 @@ pub struct MtuMessage {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct MtuDiscovery {
     size: Option<usize>,
-    /// The size that was in use at the latest loss, until it has been probed.
+    /// The size that was in use at the latest loss. The next probe tries this size, and clears the
+    /// field.
     suspect: Option<usize>,
     /// Numbers the searches, so that a late answer cannot restore a size that has failed since.
     search: u32,
@@ -58,7 +66,8 @@ impl MtuDiscovery {
         self.size
     }
 
-    /// How many probe timeouts must pass between the latest probe and the next one.
+    /// The delay between the latest probe and the next, as a multiple of the path's retransmission
+    /// timeout (its *probe timeout*).
     pub(crate) fn backoff(&self) -> u32 {
         4_u32.saturating_pow(self.probes.saturating_sub(1))
     }

@@ -14,8 +14,8 @@
 //! if flags = 8:  is answer, search, size, padding                 path MTU discovery
 //! ```
 //!
-//! The lowest two fragment flags mark the beginning and the end of a message. The next three bits
-//! hold the number of chunks in a bundle, minus one.
+//! In the fragment flags, bit 0 says that the chunk begins a message, and bit 1 that it ends a
+//! message. Bits 2 to 4 hold the number of chunks in a bundle, minus one.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -68,7 +68,7 @@ pub struct Ack {
     pub(super) ranges: Vec<(u64, u64)>,
 }
 
-/// A numbered chunk, or a bundle of chunks from that number on.
+/// The data in a packet: chunk `number`, or a bundle of consecutive chunks that starts at `number`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Data {
     pub(super) number: u64,
@@ -149,7 +149,8 @@ impl Data {
         })
     }
 
-    /// Takes the first of the `left` chunks that remain of a bundle.
+    /// Cuts the next chunk off `rest`, the remainder of a bundle. `left` is the number of chunks in
+    /// `rest`.
     fn next_chunk(rest: &mut Chunk, left: usize) -> Chunk {
         let content = rest.content.split_to(rest.content.len().div_ceil(left));
         let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);

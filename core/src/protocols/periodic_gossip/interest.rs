@@ -5,13 +5,14 @@
 //! the paper are parameters here. Rules that the paper leaves open:
 //! - A node decides once per period whether a rumor stays hot, even if it sent the rumor to several
 //!   peers. The paper does this for pulls (Table 3, footnote); here it applies to pushes too.
-//! - A receiver can send *feedback* on whether it *needed* a rumor. It did if it first learned the
-//!   rumor in its current period. So if two copies of a new rumor arrive in one period, both count
-//!   as needed. This matches the paper's tables if all nodes act at the same time. A receiver that
-//!   rejects a rumor reports it as not needed.
-//! - A pull requests all of the peer's hot rumors, without listing those that the requester has, as
-//!   in Table 3. A push-pull exchange does list its sender's rumors. The peer does not send those
-//!   back, and its interest in them is unaffected.
+//! - A receiver can send *feedback* on whether it *needed* a rumor. A rumor counts as needed if the
+//!   receiver first learned it in the receiver's current period. So if two copies of a new rumor
+//!   arrive in one period, both count as needed. This matches the paper's tables if all nodes act
+//!   at the same time. A receiver that rejects a rumor reports it as not needed.
+//! - A pull requests all of the peer's hot rumors, without listing the rumors that the requester
+//!   already has. This matches the paper's Table 3.
+//! - A push-pull exchange does list the requester's rumors. The peer does not send the listed
+//!   rumors back, and the exchange does not count towards its losing interest in them.
 //! - Feedback that is lost or late has no effect. So a rumor without any feedback stays hot.
 //! - A node accepts feedback from a peer only if it sent rumors to that peer in this period. Other
 //!   feedback is rejected ([`Notice::FeedbackRefused`](crate::rumor::Notice::FeedbackRefused)).
@@ -39,8 +40,9 @@ pub enum Interest {
 /// A variant of rumor mongering.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Mongering {
-    /// The paper's k: the number of useless periods after which the node stops spreading a rumor.
-    /// With `Removal::Coin` this is the mean number.
+    /// The paper's k: the number of *useless* periods after which the node stops spreading a rumor.
+    /// Roughly, a period is useless if sending the rumor helped no peer; `response` gives the exact
+    /// rule. With `Removal::Coin`, k is the mean number.
     pub k: NonZeroU16,
     /// Which periods are useless.
     pub response: Response,

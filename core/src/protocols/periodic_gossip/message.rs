@@ -19,9 +19,10 @@ pub const MESSAGE_OVERHEAD: u32 = 3;
 
 /// The messages between nodes.
 ///
-/// The order of the variants defines `Ord`, which matters if all messages of a round are delivered
-/// in sorted order: `Pull` and `Exchange` must be answered before `Push` adds new rumors. The
-/// position of `Feedback` is arbitrary, since feedback takes effect only in the next period.
+/// The order of the variants matters to a simulation that delivers each round's messages in sorted
+/// order. A node must answer from the rumors that it had at the start of the round, so `Pull` and
+/// `Exchange` sort before `Push`, which adds rumors. The position of `Feedback` is arbitrary, since
+/// feedback takes effect only in the next period.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {

@@ -1,4 +1,7 @@
 //! The settings of periodic gossip.
+//!
+//! In each period, a node exchanges *rumors*, the application messages that it is spreading, with a
+//! few random peers.
 
 use serde::{Deserialize, Serialize};
 

@@ -16,8 +16,9 @@ use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer
 use crate::subject::Subject;
 use crate::{Context, Peer, Ticks};
 
-/// A handler's answers are fetched first while they take less than the budget divided by this
-/// number. By default that is 256 KiB, which is enough for hundreds of moderately long answers.
+/// A handler's answers are fetched with priority while it has less than `budget / PRIORITY_DIVISOR`
+/// bytes in transit. By default that is 256 KiB, which is enough for hundreds of moderately long
+/// answers.
 const PRIORITY_DIVISOR: u64 = 16;
 
 /// A query of this node, until it is closed or all of its answers are read.
@@ -34,7 +35,7 @@ pub(super) struct Open<P: Peer> {
     unasked: VecDeque<P>,
     /// The members whose long answers wait to be fetched, in order.
     offers: VecDeque<P>,
-    /// The unread answers, and their bytes.
+    /// The answers that the application has not read yet. `unread` is their total size in bytes.
     answers: VecDeque<(P, Answer)>,
     unread: u64,
 }
@@ -77,7 +78,7 @@ impl<P: Peer> Queries<P> {
         self.open.contains_key(&id)
     }
 
-    /// Whether another query to this handler of these members may be opened.
+    /// Whether there is capacity for another query that calls the handler `name` on `members`.
     pub(crate) fn has_slot(&self, name: &Subject, members: &[P]) -> bool {
         self.slots.find(name, members).is_some()
     }
@@ -171,7 +172,8 @@ impl<P: Peer> Queries<P> {
         self.fetch_up_to(context, self.settings.budget);
     }
 
-    /// Fetches the oldest answers of the handlers that have less than `share` bytes in transit.
+    /// Fetches offered answers, oldest query first. Skips a query if its handler already has at
+    /// least `share` bytes in transit.
     ///
     /// Unread bytes are counted per query. If the application stops reading one query's answers,
     /// only that query stops fetching.

@@ -1,4 +1,7 @@
 //! The messages of [`queries`](super), and their encoding.
+//!
+//! An *asker* sends a query to many members, the *responders*. A responder sends a short answer at
+//! once. It only *offers* a long answer, which the asker *fetches* when it has room.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -53,10 +53,12 @@ impl State {
     }
 }
 
-/// How much more of a resource a user may take, given that it holds `held` of the `used` amount.
+/// Returns how much more of a shared resource one consumer, such as a handler, may take. `used` is
+/// the total amount in use, and `held` is this consumer's part of it.
 ///
-/// Any user may take the resource up to `limit`. A user may take from the reserve beyond that limit
-/// only while it holds less than is still free.
+/// Any consumer may take more until `used` reaches `limit`. Beyond the limit lies a reserve, from
+/// which a consumer may take only while it holds less than remains free. Each unit that it takes
+/// both raises its holding and lowers the free amount, so it gets half of the difference.
 fn headroom(limit: u64, used: u64, held: u64) -> u64 {
     let free = limit.saturating_add(limit / RESERVE_DIVISOR).saturating_sub(used);
     limit.saturating_sub(used).max(free.saturating_sub(held).div_ceil(2))
@@ -80,8 +82,10 @@ impl<P: Peer> Queries<P> {
         self.askers().filter(|from| self.askers[from].queries.values().any(|it| self.is_needed(it)))
     }
 
-    /// How many more queries, and how many more bytes, a handler may keep in queues of its own. The
-    /// number leaves the handler a reserve for the queries that it can serve at once.
+    /// Returns how many more queries, and how many more bytes, a handler may queue internally.
+    ///
+    /// The number of queries is lower than the handler's free slots. The remaining slots stay
+    /// available for queries that the handler can answer without queueing them.
     pub(crate) fn free(&self, name: &Subject) -> (u32, u64) {
         let reserve = self.running_by_handler.get(name) / RESERVE_DIVISOR;
         let queries = self.free_slots(name).saturating_sub(reserve);
@@ -92,8 +96,10 @@ impl<P: Peer> Queries<P> {
         headroom(self.settings.queries.into(), self.running, self.running_by_handler.get(name))
     }
 
-    /// Whether another payload or answer may be stored. Bytes count against the pair of asker and
-    /// handler, because they pile up both for a slow handler and for an asker that fetches slowly.
+    /// Whether another payload or answer may be stored.
+    ///
+    /// Bytes pile up if a handler is slow, or if an asker is slow to fetch. So they are counted per
+    /// pair of asker and handler, which lets the other pairs still use the reserve.
     fn can_store(&self, from: P, name: &Subject) -> bool {
         let held = || {
             let queries = self.askers[&from].queries.values();
@@ -174,7 +180,8 @@ impl<P: Peer> Queries<P> {
         }
         self.evict_finished(from);
         let left = timeout.0.div_ceil(self.settings.period.0.max(1));
-        // The received name would keep its whole frame in memory.
+        // The received name is a slice of the network buffer, and would keep that whole buffer in
+        // memory. Store the registered name or a copy instead.
         let name = self.handlers.get(&name).cloned().unwrap_or_else(|| name.detached());
         let asker = self.askers.entry(from).or_default();
         asker.queries.insert(id, Handling { name: name.clone(), state: State::Over, left });
@@ -190,9 +197,10 @@ impl<P: Peer> Queries<P> {
         }
     }
 
-    /// Evicts the asker's oldest finished query if too many are remembered. Finished queries pile
-    /// up when an older query of the same asker is still open. A query is never evicted while its
-    /// handler runs or its answer waits to be fetched.
+    /// Evicts the asker's oldest finished query if too many are remembered. Finished queries are
+    /// normally forgotten when the asker's `floor` passes them, so they pile up behind an older
+    /// query that is still open. A query is never evicted while its handler runs or its answer
+    /// waits to be fetched.
     fn evict_finished(&mut self, from: P) {
         let queries = &self.askers[&from].queries;
         if queries.len() >= self.settings.queries as usize
@@ -212,7 +220,7 @@ impl<P: Peer> Queries<P> {
     ) {
         if self.is_running(to, id) {
             let fits = answer.length() <= self.settings.short || {
-                // The answer replaces the payload, so the payload must not count against it.
+                // Free the query's payload first, so that the answer can use its space.
                 self.release(to, id);
                 self.can_store(to, &self.askers[&to].queries[&id].name)
             };

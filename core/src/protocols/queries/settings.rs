@@ -36,9 +36,11 @@ pub struct Settings {
     /// - the queries that a responder remembers per asker,
     /// - the queries of this node that wait for the same member.
     ///
-    /// In total, this node can have twice this number of open queries. A query counts once for
-    /// each 64 KiB of its payload. Running handlers and open queries each have a reserve of a
-    /// quarter of this number, for handlers with few queries in progress.
+    /// This node can have twice this number of open queries in total. An open query counts once for
+    /// each 64 KiB of its payload.
+    ///
+    /// The limits on running handlers and on open queries can each be exceeded by a quarter of this
+    /// number. Only handlers with few queries in progress may use that reserve.
     pub queries: u32,
     /// The longest answer that is sent without being fetched, in bytes.
     pub short: u64,
@@ -127,7 +129,8 @@ pub enum Request<P> {
         members: Vec<P>,
         /// Further members, which count as silent without being asked.
         failed: Vec<P>,
-        /// How long the members keep the query. The driver must [expire](Self::Expire) it by then.
+        /// How long the members keep the query. This protocol does not time the query itself: the
+        /// caller must [expire](Self::Expire) it within this time.
         timeout: Ticks,
     },
     /// Takes the next answer of a query. If there is one, [`Notice::Read`] follows at once.

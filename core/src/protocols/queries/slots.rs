@@ -1,7 +1,11 @@
-//! Divides the asker's slots for open queries among the members and their handlers.
+//! Limits a node's open queries, so that one silent member or slow handler cannot block the rest.
 //!
-//! A query holds slots until its answers are read. The slots also count against each member that
-//! has yet to answer. They come from one of two pools, each with a *dynamic threshold*:
+//! A query calls a named *handler* on several members. It holds *slots* at the asking node until
+//! its answers are read. A member is said to hold the slots of all queries that it has yet to
+//! answer.
+//!
+//! There are two pools of slots: the *main pool* and a smaller *reserve*. A new query takes its
+//! slots from the first pool whose condition holds for all members that it asks:
 //!
 //! ```text
 //! the main pool, if each member holds less of this pool than is still free
@@ -9,9 +13,12 @@
 //!                is less than the free part of the reserve
 //! ```
 //!
-//! A silent member thus ties up at most half of either pool. A slow handler that has used up its
-//! member's part of the main pool gets nothing from the reserve, which stays free for the member's
-//! other handlers.
+//! A silent member thus ties up at most half of either pool, because it then holds as much as is
+//! free.
+//!
+//! The second condition also counts all slots that the member holds for the new query's handler. A
+//! slow handler has many such slots in the main pool, so it gets nothing from the reserve. The
+//! reserve stays free for the member's other handlers.
 
 use serde::{Deserialize, Serialize};
 
@@ -69,8 +76,9 @@ impl<P: Peer> Slots<P> {
     fn held(&self, pool: Pool, member: P, name: &Subject) -> u64 {
         let by_member = self.by_member.get(&(member, pool));
         match pool {
-            // The member counts all running handlers against one limit, and answers `Busy` beyond it.
-            // A main slot weighs twice, as held and as not free, so a reserve slot must do the same.
+            // A member should get at most `limit` queries from both pools together, or it may
+            // reject them as busy. Suppose that it holds m main and r reserve slots, and no other
+            // member holds any. `find` then tests m + 2r < 2 * limit - m, which is m + r < limit.
             Pool::Main => by_member + 2 * self.by_member.get(&(member, Pool::Reserve)),
             Pool::Reserve => by_member + self.by_handler.get(&(member, name.clone())),
         }

@@ -1,4 +1,5 @@
-//! Counts how much of a shared resource each of its users holds.
+//! Counts how much of a shared resource each consumer holds. Queries use these counts to divide
+//! capacity fairly among members and handlers.
 
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;

@@ -1,5 +1,9 @@
 //! Tracks acknowledgements for delivery confirmation. A *poll* groups the messages that need
 //! acknowledgements from the same set of members.
+//!
+//! Each message has a *requirement*: the share of its recipients that must get it before a timeout.
+//! The sender asks all recipients or a random sample to acknowledge. The message gets an *outcome*
+//! when the requirement is met, or when the timeout passes.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -10,8 +14,8 @@ use crate::protocols::reach::settings::{Notice, Settings};
 use crate::reach::{Millionths, Outcome, Reach};
 use crate::{Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
-/// The retry backoff: the number of periods after request number `tries`, counted from 1. It is 1,
-/// 1, 1, 2, 2, 2, 3, …
+/// Returns how many periods to wait after the `tries`-th acknowledgement request to a member. For
+/// `tries` = 1, 2, 3, …, the waits are 1, 1, 1, 2, 2, 2, 3, …
 ///
 /// The first three retries are quick, which suffices unless loss is heavy. Later ones slow down, so
 /// that crashed members get few requests.
@@ -48,7 +52,7 @@ struct Asked<P: Peer> {
     /// The number of the next request to this member, counted from 1. It is 0 while no request is
     /// scheduled, and returns to 0 with each acknowledgement.
     tries: u8,
-    /// The time until it may be asked again.
+    /// The time until the member may be asked again.
     wait: Ticks,
 }
 
@@ -134,8 +138,8 @@ impl<P: Peer> Poll<P> {
         self.of_view && self.asked.len() as u32 + 1 == self.size
     }
 
-    /// Whether this poll can take the message for which `new` was created. This poll must still be
-    /// open, and both must ask the whole view.
+    /// Whether the message of the poll `new` can join this poll instead. This poll must still be
+    /// open, and both polls must ask the whole view.
     #[must_use]
     pub fn also_asks_for(&self, new: &Self) -> bool {
         !self.is_closed && self.size == new.size && self.asks_all() && new.asks_all()

@@ -1,4 +1,5 @@
-//! The confirmation status of a sent message.
+//! Follows the delivery confirmation of a broadcast: how many members have acknowledged it, and
+//! whether that is enough. The sender builds this status from the protocol's notices.
 
 use crate::Peer;
 use crate::protocols::reach::settings::Notice;

@@ -29,8 +29,8 @@ pub struct Settings {
     pub asked: u32,
     /// The maximum number of tracked messages.
     pub messages: u32,
-    /// The maximum number of origins whose messages and requests are remembered. It should equal
-    /// the broadcast layer's number of streams.
+    /// The maximum number of senders (*origins*) whose messages and requests this node remembers.
+    /// It should equal the broadcast layer's limit, `streams::Settings::streams`.
     pub origins: u16,
     /// The share of the asked members that is expected to stay silent despite retries. Samples are
     /// sized to tolerate it.
@@ -126,9 +126,10 @@ pub enum Request<P: Peer> {
         /// The delivery requirement.
         goal: Goal,
     },
-    /// From the broadcast layer: this node has the messages `first..next` of `origin`. The layer
-    /// also uses this request to accept a [`Notice::Broadcast`], with this node as `origin`. It
-    /// must do so in the same step as the notice.
+    /// From the broadcast layer: this node has the messages `first..next` of `origin`.
+    ///
+    /// If `origin` is this node, the request means that the broadcast layer has accepted a
+    /// [`Notice::Broadcast`]. That response must come before the node handles its next event.
     Has {
         /// The node that sent them.
         origin: P,
@@ -188,7 +189,8 @@ pub enum Notice<P: Peer> {
         /// The outcome.
         outcome: Outcome<P>,
     },
-    /// The broadcast layer rejected a message of another layer.
+    /// The broadcast layer rejected a message that was given to it directly, without a request for
+    /// confirmation.
     NotSent(Refusal),
 }
 

@@ -1,4 +1,7 @@
 //! The messages of a search.
+//!
+//! A *query* spreads from neighbour to neighbour, by flooding or by random walks. A node with
+//! matching results replies with a *hit*, which returns along the query's path.
 
 use alloc::vec::Vec;
 

@@ -180,7 +180,7 @@ impl Mode {
 pub enum Request<P: Peer> {
     /// Starts a search.
     Search {
-        /// A tag of the caller, which is reported with hits and with the end.
+        /// An identifier of the caller's choice. Every notice about this search repeats it.
         tag: u8,
         /// The search text, of at most [`MAX_QUERY`] bytes.
         text: Bytes,

@@ -15,9 +15,9 @@ use crate::{Context, Peer};
 
 /// A stream counts as recent for this many periods after its latest segment.
 ///
-/// With many streams, a digest lists only some of them. The reply also lists the recent streams
-/// that the digest omitted. A node thus learns of a missing segment within one period, unless the
-/// exchange is lost.
+/// With many streams, a digest lists only some of them. The receiver cannot tell whether the sender
+/// is up to date on the omitted streams, so its reply lists those that are recent. A node thus
+/// learns of a missing segment within one period, unless the exchange is lost.
 const RECENT: u8 = 4;
 
 /// The maximum number of messages sent in reply to a neighbour's digest. A non-neighbour gets only
@@ -136,10 +136,14 @@ impl<P: Peer> Streams<P> {
     /// Handles a parent that no longer stores the segment that this node needs next (lines 26 to
     /// 28).
     ///
-    /// If this node has already given up on that segment, it skips to the parent's oldest one. If
-    /// the parent is the origin, this node gives up early in two cases: it has delivered no message
-    /// of the stream, or the origin has stopped waiting for it to receive that segment. It then
-    /// requests whatever is still stored.
+    /// If this node has already given up on that segment, it skips to the parent's oldest segment.
+    /// Otherwise it normally keeps searching, since another node may still have the segment.
+    ///
+    /// If the parent is the origin, two cases end that search at once, and this node requests
+    /// whatever is still stored:
+    ///
+    /// - This node has delivered no message of the stream yet, so it has probably joined late.
+    /// - The origin has announced that it no longer waits for any member to receive that segment.
     fn skip_evicted(&mut self, context: &mut Context<'_, P, Self>, slot: usize, later: Offer<P>) {
         let (wants_any, most) = (self.wants_any(slot), self.max_failures());
         let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[slot];

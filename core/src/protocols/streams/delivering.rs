@@ -1,8 +1,8 @@
 //! Reassembly and delivery of broadcast messages: line 8 of the pseudo-code in [`streams`](super).
 //!
-//! The segments of a stream arrive here in order. Each holds either a batch of whole messages or
-//! one fragment of a long message. Messages that were skipped or cannot be reassembled are reported
-//! to the application as missed.
+//! A node's broadcasts form a *stream* of datagram-sized *segments*, which arrive here in order.
+//! Each segment holds either a batch of whole messages or one fragment of a long message. Messages
+//! that were skipped or cannot be reassembled are reported to the application as missed.
 
 use bytes::Bytes;
 

@@ -1,5 +1,8 @@
 //! Size limits for received broadcast segments.
 //!
+//! The sender of a broadcast, its *origin*, packs messages into datagram-sized *segments*. A long
+//! message is split into *fragments*, one per segment.
+//!
 //! Segments are forwarded unchanged, so their size depends on the origin's `max_message` setting,
 //! which may differ from this node's. A node accepts segments up to 25 % larger than its own, so
 //! its store can use up to 25 % more memory than configured.
@@ -12,8 +15,8 @@ pub(super) fn max_segment(settings: &Settings) -> usize {
     settings.part().saturating_add(settings.part() / 4)
 }
 
-/// The smallest fragment size with which a message of `max_payload` bytes is still accepted: 20 %
-/// below this node's own fragment size.
+/// The smallest segment size that this node expects of an origin: 20 % below its own. With smaller
+/// segments, a message of `max_payload` bytes could have too many fragments to be accepted.
 fn min_segment(settings: &Settings) -> usize {
     settings.part() - settings.part() / 5
 }

@@ -1,4 +1,5 @@
-//! Segments: how messages are batched or fragmented into them, and read back.
+//! Packs broadcast messages into datagram-sized *segments*, and reads them back. Short messages
+//! share a segment, and a long message is split into fragments.
 //!
 //! A *batch* is a sequence of length-prefixed messages. A *delivered batch* is one that is handed
 //! to the layer above. It has the same format, but may instead hold one reassembled message of any
@@ -52,7 +53,7 @@ impl Part {
         }
     }
 
-    /// Copies its content out of the frame in which it has arrived.
+    /// Copies the segment's content, so that it no longer keeps the whole receive buffer alive.
     pub(crate) fn detach(&mut self) {
         let (Content::Messages(bytes) | Content::Piece { bytes, .. }) = &mut self.content;
         *bytes = Bytes::copy_from_slice(bytes);

@@ -1,4 +1,5 @@
-//! The stored segments of a stream: a queue of small blocks.
+//! The queue in which a node stores the *segments* of one sender's broadcasts. A segment is one
+//! datagram's worth of messages. The queue is allocated in small blocks.
 //!
 //! Small blocks avoid heap fragmentation. Evicting a segment frees a datagram-sized hole in the
 //! heap. A block can reuse such a hole, whereas one large buffer per stream could not.

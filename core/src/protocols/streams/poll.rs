@@ -1,9 +1,13 @@
-//! The wire encoding of [stability](super::stability) messages. A stream's origin sends a *poll* to
-//! ask which segments a member has, and the member answers with a *report*.
+//! The wire encoding of [stability](super::stability) messages.
+//!
+//! A node's broadcasts form a *stream* of numbered *segments*, which that node, the *origin*, keeps
+//! until all members have them. The origin sends a *poll* to ask which segments a member has, and
+//! the member answers with a *report*.
 //!
 //! Both are encoded as a [`Message::Want`] with an out-of-range segment number, because [`Message`]
 //! is public and cannot gain variants. Early builds of 0.1.0 treat a poll as a request for segments
-//! that they lack. They reply with a digest entry, which also tells the origin their progress.
+//! that they lack. They reply with a *digest entry*, the range of segments that they have, which
+//! serves the origin as a report.
 
 use crate::Peer;
 use crate::protocols::streams::LAST;
@@ -29,8 +33,9 @@ impl<P: Peer> Status<P> {
         Some(Self { origin, next, stable: next.saturating_sub(unstable) })
     }
 
-    /// Encodes the status as a `Want`. Adding `LAST` puts `next` out of range. The fields `credit`
-    /// and `lost` carry the high and low 16 bits of `next - stable`.
+    /// Encodes the status as a `Want`. Adding `LAST`, the upper bound on segment numbers, puts
+    /// `next` out of range. The fields `credit` and `lost` carry the high and low 16 bits of
+    /// `next - stable`.
     pub(super) fn message(self) -> Message<P> {
         let unstable = self.next - self.stable;
         let (credit, lost) = ((unstable >> 16) as u16, unstable as u16);
@@ -39,8 +44,9 @@ impl<P: Peer> Status<P> {
 }
 
 impl<P: Peer> Message<P> {
-    /// Builds a request for the receiver's digest entry of a stream. It asks for a segment number
-    /// that no stream reaches, which every release answers with that entry.
+    /// Builds a request for the receiver's digest entry of a stream. The request asks for a segment
+    /// number that no stream reaches. In every release, a node that lacks a requested segment
+    /// replies with its digest entry.
     pub(crate) fn head_request(origin: P) -> Self {
         Self::Want { origin, next: LAST - 1, credit: 0, lost: 0 }
     }

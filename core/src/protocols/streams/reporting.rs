@@ -1,6 +1,9 @@
-//! The members' side of message [stability](super::stability). A segment is *stable* once every
-//! member has it. Members report their progress to the stream's origin, and keep unstable segments
-//! so that they can retransmit them if the origin crashes.
+//! The members' side of message [stability](super::stability).
+//!
+//! A node's broadcasts form a *stream* of numbered *segments*, and that node is the stream's
+//! *origin*. A segment is *stable* once every member has it. Members report their progress to the
+//! stream's origin, and keep unstable segments so that they can retransmit them if the origin
+//! crashes.
 //!
 //! A stream's *parent* is the node from which this node receives the stream. `patience` is the
 //! stall timeout, in gossip periods. The origin asks for a report with a *poll*, which carries two
@@ -96,8 +99,9 @@ impl<P: Peer> Streams<P> {
     ///
     /// - The application is reading.
     /// - The stream's next segment was not rejected as too long.
-    /// - This node is not stalled. It is stalled if it has waited `patience` periods (at least two)
-    ///   for this stream, and no stream has received a segment for `patience` periods.
+    /// - This node is not stalled. It is stalled if no stream at all has received a segment for
+    ///   `patience` periods, and it has been waiting for this stream for `max(patience, 2)`
+    ///   periods.
     fn keeps_up(&self, slot: usize) -> bool {
         let patience = self.settings.patience;
         let tracking = &self.streams[slot].tracking;
@@ -138,12 +142,13 @@ impl<P: Peer> Streams<P> {
         }
         let most = patience.saturating_mul(GIVE_UP);
         tracking.waited = if is_waiting { most.min(tracking.waited.saturating_add(1)) } else { 0 };
-        // An origin that still polls is running, even if it is not a member: it may be a client.
+        // An origin that still polls is running, even if it is not a member: it may be a client,
+        // which broadcasts without joining.
         let is_silent = tracking.held.is_none() || tracking.since_poll >= most;
         let is_gone = is_silent && !context.neighborhood().contains(origin);
-        // Expect at least two segments per period. If all segments in flight were lost, no later
-        // segment reveals the gap. The parent then retransmits only one per period, until this node
-        // requests the rest.
+        // Fewer than two segments per period suggest an unnoticed loss. If all segments in flight
+        // were lost, no later segment reveals the gap. The parent then retransmits only one segment
+        // per period, until this node requests the rest.
         let is_trickling = mem::replace(&mut tracking.expected, if is_waiting { 2 } else { 0 }) > 0;
         if is_waiting && tracking.waited == most && is_gone {
             self.give_up(context, slot);
@@ -176,7 +181,8 @@ impl<P: Peer> Streams<P> {
                 self.on_stop(context, member, origin);
             }
             if origin == member {
-                // The survivors exchange digests of the stream once more.
+                // Mark the stream as recently active, so that the surviving members compare it
+                // again, and fetch its last segments from each other.
                 self.streams[slot].quiet = 0;
             } else if is_orphan && context.neighborhood().contains(&origin) {
                 self.streams[slot].supply.source = Some(origin);

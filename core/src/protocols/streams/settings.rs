@@ -48,11 +48,11 @@ pub struct Settings {
     /// The maximum number of children in a stream's broadcast tree; at most
     /// [`MAX_FANOUT`](crate::MAX_FANOUT).
     pub subscribers: u8,
-    /// The number of stream slots; fewer than `store`. Each node that ever sent a message takes
-    /// one.
+    /// The maximum number of streams that a node tracks; less than `store`. Each origin that has
+    /// sent a message takes one of these *stream slots*.
     pub streams: u16,
-    /// Stream slots reserved for neighbours, so that a flood of other origins cannot shut out a new
-    /// neighbour.
+    /// The number of stream slots that are reserved for this node's neighbours. Without them, other
+    /// origins could fill all slots and shut out a new neighbour.
     pub for_neighbors: u16,
     /// The number of idle periods after which a stream may be evicted to free its slot. `None`
     /// disables eviction.
@@ -151,9 +151,11 @@ pub enum Notice<P: Peer> {
         /// The sequence number of the last missed message.
         last: u64,
     },
-    /// A progress report: this node has the messages `first..next` of `origin`. Emitted only if
-    /// [enabled](super::Streams::reporting), once per step with progress. For the node's own
-    /// messages it is emitted before they are sent.
+    /// A progress report: this node has the messages `first..next` of `origin`.
+    ///
+    /// Reports must be [enabled](super::Streams::reporting). One report covers all messages that an
+    /// incoming segment makes deliverable. The node's own messages are reported before they are
+    /// sent.
     Has {
         /// The origin of the messages.
         origin: P,

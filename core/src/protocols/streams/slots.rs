@@ -36,8 +36,8 @@ impl<P: Peer> Streams<P> {
         Some(self.streams.len() - 1)
     }
 
-    /// Evicts old streams until an unreserved slot is free. Returns whether this origin gets a
-    /// slot.
+    /// Evicts idle streams until an unreserved slot is free. If that fails, `origin` can still get
+    /// a reserved slot if it is a neighbour. Returns whether a slot is available for `origin`.
     fn make_stream_slot(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
         let Settings { streams, for_neighbors, .. } = self.settings;
         while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {

@@ -1,7 +1,9 @@
-//! The origin's side of message stability. The *origin* is the node that broadcasts a stream of
-//! numbered segments. A segment is *stable* once every member has it, and only then may the origin
-//! *release* it for eviction. The origin polls the members to learn their progress. A member that
-//! stops reporting is *left behind*: the origin no longer waits for it.
+//! The origin's side of message stability.
+//!
+//! The *origin* is the node that broadcasts a stream of numbered segments. A segment is *stable*
+//! once every member has it, and only then may the origin *release* it for eviction. The origin
+//! polls the members to learn their progress. A member that stops reporting is *left behind*: the
+//! origin no longer waits for it.
 //!
 //! The pseudocode uses these terms:
 //!
@@ -24,7 +26,8 @@
 //!   next[q] ← next; if q was left behind then wait for it again
 //! ```
 //!
-//! Members that run an early build of 0.1.0 report their progress in a gossip digest instead.
+//! Members that run an early build of 0.1.0 do not know polls. They reply with `HEADS`, which also
+//! shows their progress.
 //!
 //! The origin keeps its unstable segments, so a member can always fetch them from it. These
 //! segments use up the origin's capacity, so the slowest member limits the send rate. One poll
@@ -60,7 +63,8 @@ pub(super) struct Stability<P: Peer> {
     polled: u64,
     /// The value of `stable` when all members were last polled.
     announced: u64,
-    /// The ticks since all members were polled, counted while a member lacks polled segments.
+    /// The number of ticks since the origin last polled all members. It is 0 while no awaited
+    /// member lacks polled segments.
     ticks: u8,
     /// The periods since all members were polled, counted like `ticks`.
     periods: u8,
@@ -135,7 +139,8 @@ impl<P: Peer> Streams<P> {
         share.min(u64::from(stability.cache) / 16).max(MIN_INTERVAL)
     }
 
-    /// Estimates whether the members can store `parts` more segments.
+    /// Estimates whether the members have room in their stores for `parts` more segments. Members
+    /// keep the same unstable segments as this node, so its own store serves as the estimate.
     ///
     /// An origin stops sending when its unstable segments take as much space as is still free.
     /// Every origin follows this rule, so busy origins end up with equal shares of the store. An
@@ -149,9 +154,11 @@ impl<P: Peer> Streams<P> {
         })
     }
 
-    /// Returns the members that are furthest behind, if they are holding this origin back. This is
-    /// the case if they have stalled, or if some other member has all polled segments. If all
-    /// members lag but make progress, the result is empty.
+    /// Returns the members that hold this origin back.
+    ///
+    /// Only the members that are furthest behind qualify. Such a member is returned if it has
+    /// stalled, or if another member already has all polled segments. If all members lag but make
+    /// progress, no member is to blame, and the result is empty.
     pub(crate) fn slowest_members(&self) -> Vec<P> {
         let Some(it) = &self.stability else { return Vec::new() };
         let counted = || it.members.iter().filter(|it| it.1.is_counted(self.settings.patience));
@@ -266,8 +273,9 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Makes room for `peer` as a child in this node's own stream, by dropping an up-to-date child
-    /// if necessary. The origin may be the only node that still has the segments that `peer` lacks.
+    /// Makes room for `peer` among the *children*, the at most `most` nodes to which this origin
+    /// sends its stream directly. Drops an up-to-date child if necessary, because the origin may be
+    /// the only node that still has the segments that `peer` lacks.
     pub(super) fn make_slot(&mut self, context: &mut Context<'_, P, Self>, peer: P, most: usize) {
         let own = &mut self.streams[OWN];
         if own.subscribers.len() >= most && own.subscribers.iter().all(|it| it.peer != peer) {

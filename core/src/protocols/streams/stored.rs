@@ -1,5 +1,8 @@
-//! The serialised form of [`Streams`]. If message stability is disabled, the format is the same as
-//! in early builds of 0.1.0, so that old traces stay readable.
+//! The serialised form of [`Streams`], the state of the reliable broadcast protocol.
+//!
+//! *Traces*, the replayable recordings of a node, contain this state. To keep old traces readable,
+//! newer features store their state in additional variants of `Mode`. Without those features, the
+//! format is the same as in early builds of 0.1.0.
 
 use alloc::vec::Vec;
 

@@ -1,6 +1,9 @@
 //! A node's state for one broadcast stream: the latest segments, and the node's parent and children
 //! in the stream's tree.
 //!
+//! A *stream* consists of the broadcasts of one node, its *origin*. A node receives the stream from
+//! its *parent*, and forwards it to its *children*.
+//!
 //! A *segment* holds a batch of short messages, or a fragment of a long one. Segments and messages
 //! are numbered separately. A segment is *unstable* while some member may still lack it. A child
 //! grants its parent *credit*: permission to send a number of further segments.
@@ -33,8 +36,9 @@ pub struct Stream<P: Peer> {
     pub sequence: Option<u64>,
     /// The messages from this number on were delivered without a gap.
     pub unbroken: u64,
-    /// The token of a pending acknowledgement request. In this node's own stream, it is attached to
-    /// the next segment. In other streams, it is reported once the current message is complete.
+    /// The token with which the origin asks for the acknowledgement of a message. At the origin,
+    /// the token waits here to be attached to the next segment. At a receiver, it waits until the
+    /// message is complete, and then goes to the layer above.
     pub key: Option<u64>,
     /// The latest segments, up to `next`.
     parts: Parts,
@@ -52,9 +56,10 @@ pub struct Stream<P: Peer> {
     pub quiet: u8,
     /// The number of periods for which the origin has been idle, up to `forget_after`.
     ///
-    /// When a segment arrives, the node adopts the sender's value instead of resetting it to 0.
-    /// With a reset, a new node would mistake an old stream for an active one. It would then spread
-    /// the stream to nodes that have already evicted it.
+    /// When a segment arrives, the node adopts the sender's value instead of resetting it to 0. The
+    /// segment may be old, for example if a new node is catching up. With a reset, that node would
+    /// take an idle stream for an active one. It would then spread the stream to nodes that have
+    /// already evicted it.
     pub silence: u16,
     /// The children: the nodes that receive the stream from this one.
     #[serde(serialize_with = "as_set")]
@@ -79,8 +84,9 @@ pub struct Subscriber<P: Peer> {
     pub sent: u64,
     /// The child has granted credit for the segments before this number.
     pub limit: u64,
-    /// How long the child has lacked segments without progress. A period adds 2, or only 1 if the
-    /// child reports that it has no capacity.
+    /// How long the child has lacked segments without progress, in half periods. Each period
+    /// adds 2. The child can subtract 1 by reporting that it has no capacity, which delays its
+    /// removal.
     pub stalled: u16,
 }
 
@@ -98,15 +104,17 @@ pub struct Supply<P: Peer> {
     /// The window: the maximum number of segments to accept at once. It shrinks on loss and grows
     /// with progress.
     pub pace: u16,
-    /// For how many ticks a segment has been missing, from 1; 0 if none is.
+    /// A tick counter for a missing segment. It starts at 1 when the gap is noticed, and is 0 while
+    /// no segment is missing.
     pub gap: u8,
     /// If the next segment was rejected because the store was full, the free capacity that it
     /// needs, in segments. Otherwise 0.
     pub lacking: u32,
     /// A node that is ahead of this one. Only offers of the current period count.
     pub offer: Option<Offer<P>>,
-    /// The number of periods in which other nodes offered later segments, but not the next one.
-    /// Decremented for each segment that arrives.
+    /// The number of periods in which other nodes offered later segments, but not the segment that
+    /// this node needs next. Once this exceeds the stall timeout, the node gives up on that
+    /// segment. Each segment that arrives subtracts 1.
     pub failures: u8,
 }
 
@@ -116,7 +124,7 @@ pub struct Supply<P: Peer> {
 pub struct Offer<P: Peer> {
     /// The node.
     pub from: P,
-    /// The oldest useful segment that it has.
+    /// The number of the oldest segment that the candidate has and this node lacks.
     pub oldest: u64,
 }
 
@@ -309,9 +317,12 @@ impl<P: Peer> Stream<P> {
     /// Whether this node lists the stream in its digests, the summaries that it gossips to
     /// neighbours.
     ///
-    /// A stream is listed from its first segment on. If eviction is enabled, it is omitted once it
-    /// has been idle for half of `forget_after`. It is then also omitted while no segment is
-    /// stored, because its idle time is unknown.
+    /// A stream is listed from its first segment on. If streams can be evicted (`forget_after` is
+    /// set), there are two exceptions:
+    ///
+    /// - The stream has been idle for half of `forget_after`. Listing it could bring it back at
+    ///   nodes that have evicted it.
+    /// - No segment is stored. Segments carry the stream's idle time, so that time is unknown.
     #[must_use]
     pub fn is_told(&self, settings: &Settings) -> bool {
         let is_recent = |after| self.silence < after / 2 && !self.parts.is_empty();
@@ -362,7 +373,7 @@ impl<P: Peer> Stream<P> {
         lacked.max(self.pieces.into()).max(1).min(self.parts.len() as u64)
     }
 
-    /// How many of the stored segments some member may lack, according to the origin's latest poll.
+    /// How many of the stored segments some member may still lack, as last announced by the origin.
     pub(super) fn unstable(&self) -> u64 {
         let unstable = self.tracking.held.map_or(0, |stable| self.next.saturating_sub(stable));
         unstable.min(self.parts.len() as u64)
@@ -381,7 +392,8 @@ impl<P: Peer> Stream<P> {
         self.select_children(&mut to).map(|number| (number, to))
     }
 
-    /// As `next_to_send`, but fills the caller's list, which is too large to return per segment.
+    /// Like `next_to_send`, but writes the children into `to`. `Peers` is a large inline array,
+    /// which would be costly to return for every segment.
     pub(super) fn select_children(&mut self, to: &mut Peers<P>) -> Option<u64> {
         let waiting = self.subscribers.iter().filter(|it| it.sent < it.limit);
         let number = waiting.map(|it| it.sent).min().filter(|number| *number < self.next)?;

@@ -1,8 +1,13 @@
-//! The stream table of a node, with running totals of its segments. The cost of an operation on a
-//! segment does not depend on the number of streams.
+//! The table of the broadcast streams that a node knows.
 //!
-//! The stream that was last borrowed mutably is called *open*. The cached totals exclude it, and
-//! its current usage is added on each read. Changes to it therefore cannot make the totals stale.
+//! A *stream* is the sequence of *segments* (datagram-sized units) that one node broadcasts, and
+//! its *slot* is its index in the table. All streams share one bounded *store* of segments. The
+//! table keeps running totals of their usage, so that handling a segment need not visit every
+//! stream.
+//!
+//! The stream that was last borrowed mutably is called *open*. The running totals exclude the open
+//! stream, and its current usage is added whenever they are read. So a caller can change that
+//! stream freely without making the totals stale.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
