@@ -184,7 +184,7 @@ fn last(from: u64, will_do: impl Fn(u64) -> bool) -> u64 {
 const LARGEST: u64 = 1 << 40;
 
 /// The size `n` for which `Σ_{i<different} i/(n - i)` equals the number of collisions; infinite if
-/// there are no collisions.
+/// there are no collisions. The result is never below the number of different nodes sampled.
 fn likeliest(different: u64, collisions: u32) -> f64 {
     if collisions == 0 {
         return f64::INFINITY;
@@ -197,7 +197,7 @@ fn likeliest(different: u64, collisions: u32) -> f64 {
         let middle = f64::midpoint(low, high);
         if expected(middle) > f64::from(collisions) { low = middle } else { high = middle }
     }
-    f64::midpoint(low, high)
+    f64::midpoint(low, high).max(different as f64)
 }
 
 #[cfg(test)]
@@ -252,9 +252,9 @@ mod tests {
         let size = sampled(3, 1, 0.9).expect("samples");
         // With two distinct samples and one collision, the estimate n solves 1 / (n - 1) = 1.
         assert!((size.likely - 2.0).abs() < 1e-6);
-        // With only one distinct sample, the likelihood equation has no solution. The search then
-        // ends at its lower limit, 0.
-        assert!((sampled(2, 1, 0.9).expect("samples").likely).abs() < 1e-6);
+        // With only one distinct sample, the likelihood equation has no solution. The estimate is
+        // then the single node that was sampled.
+        assert!((sampled(2, 1, 0.9).expect("samples").likely - 1.0).abs() < 1e-6);
     }
 
     #[test]

@@ -48,7 +48,7 @@ impl Gossip {
     /// most `limit` periods.
     ///
     /// With unsynchronised clocks, every node knows all other nodes, whatever `members.views` says.
-    /// Crashes are not simulated in that mode, so `members.crashed` should be 0.
+    /// Crashes are not simulated in that mode, so `members.crashed` has no effect.
     #[must_use]
     pub fn new(mode: Mode, clocks: Clocks, members: Members, fanout: u8, limit: u32) -> Self {
         let settings = Settings {
@@ -59,6 +59,10 @@ impl Gossip {
             buffer: 1,
             max_message: 1000,
             memory: Memory { origins: 1, forget_after: None },
+        };
+        let members = match clocks {
+            Clocks::Lockstep => members,
+            Clocks::Unsynchronised => Members { crashed: 0, ..members },
         };
         Self { clocks, members, settings, limit }
     }

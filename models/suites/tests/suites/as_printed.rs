@@ -91,7 +91,7 @@ fn the_probabilities_are_those_of_the_book() {
 /// The paper's broadcast is infect-and-die gossip: each node forwards once. The exact formula for
 /// such gossip must reach all four nodes with probability 2/9 for fanout 1, and 8/9 for fanout 2.
 #[test]
-fn the_broadcast_is_infect_and_die() {
+fn the_formula_for_infect_and_die_gives_the_probabilities_of_four_nodes() {
     for (targets, expected) in [(1, 2.0 / 9.0), (2, 8.0 / 9.0)] {
         let targets = Targets::fixed(targets).expect("few targets");
         let reached = final_size(&Group { size: 4, crashed: 0, targets, loss: 0.0_f64 });
