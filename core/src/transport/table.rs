@@ -32,8 +32,8 @@ use crate::util::budget::{self, MemoryBudget};
 /// clients. Only paths to neighbours may exceed this limit.
 const CAPACITY: usize = 10_000;
 
-/// The maximum number of broadcast messages queued on one path: the flow-control windows of 32
-/// origins.
+/// The maximum number of broadcast messages queued on one path. This is enough for the full
+/// flow-control windows of 32 broadcasting nodes.
 const QUEUE: usize = 8192;
 /// The maximum number of broadcast messages queued on all paths together, which take about 10 MB.
 const ALL_QUEUES: usize = 65_536;
@@ -98,7 +98,7 @@ pub(crate) struct Paths {
     pub(super) discovers_mtu: bool,
     /// The MTU probes that the latest flush has found due.
     pub(super) mtu_probes: Vec<(SocketPeer, MtuMessage)>,
-    /// The round trips of all paths, as a guess for a new one.
+    /// A round-trip estimate over all paths, used as the initial guess for a new path.
     typical: Rtt,
     /// The first chunk number of a new path. It exceeds all numbers used on paths that were
     /// dropped. A peer may still remember such a path, and would mistake reused numbers for
@@ -115,7 +115,8 @@ pub(crate) struct Paths {
     /// The memory of all incomplete frames.
     allocated: usize,
     recycler: Recycler,
-    /// The paths on which many bulk frames may wait.
+    /// The paths that may be backlogged with bulk frames. The `backlogged` method filters out the
+    /// paths whose queues have shrunk since.
     backlogged: BTreeSet<SocketPeer>,
     scratch: Scratch,
     pub(super) budget: MemoryBudget,
@@ -126,7 +127,8 @@ pub(crate) struct Paths {
     pub(crate) refused: Vec<(SocketPeer, FrameKind)>,
     /// The number of broadcast messages that were dropped because a queue was full.
     pub(crate) discarded: u64,
-    /// Everything else that was dropped.
+    /// The number of messages, frames and chunks that were dropped, apart from those counted in
+    /// `discarded`.
     pub(crate) dropped: u64,
 }
 
@@ -363,7 +365,8 @@ impl Paths {
         };
         let (before, elsewhere) = (incoming.buffered(), self.allocated - incoming.allocated());
         let mut frame = incoming.join(fragment, *total < REASSEMBLY);
-        // Even a short frame may span two chunks.
+        // A frame counts as long only once it exceeds a whole datagram. Being incomplete is not
+        // enough, since even a short frame may span two chunks.
         let [was_long, is_long] = [before, incoming.buffered()].map(|it| it > self.max_datagram);
         if is_long && self.budget.is_limited() {
             let kind = FrameKind::of(incoming.beginning());
@@ -401,7 +404,7 @@ impl Paths {
         }
     }
 
-    /// Frees the memory of idle paths, and forgets those to former neighbours.
+    /// Frees the memory of idle paths, and removes the idle paths to former neighbours.
     pub(super) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
         self.recycler = Recycler::default();
         self.watched.retain(|peer| {
@@ -573,7 +576,8 @@ impl Paths {
 /// bytes.
 fn capacity(budget: MemoryBudget, kind: FrameKind, others: usize) -> usize {
     match kind {
-        // Subscriptions are never refused, since their sender would wait for ever.
+        // A peer's announcement of its topic subscriptions is never refused, since the peer would
+        // wait for ever for the acknowledgement.
         FrameKind::Subscriptions => usize::MAX,
         FrameKind::MapQuery | FrameKind::Gaps => budget.cap(budget::DENSE_FRAME, usize::MAX),
         _ => budget.cap(budget::FRAMES, usize::MAX).saturating_sub(others),
