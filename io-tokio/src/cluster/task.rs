@@ -148,6 +148,9 @@ impl Task {
         self.gathering.on_turn(self.queries.len() + asking);
         self.dispatch(&mut state, shared, now);
         let deadline = state.endpoint.poll_timeout();
+        // A completed call frees a slot, so a queued call may be due. Its deadline is the latest time
+        // that any thread has passed to the endpoint, which can be later than `now`.
+        let now = if self.returns.is_empty() { now } else { shared.start.elapsed() };
         (deadline, has_more || deadline <= Some(now))
     }
 
