@@ -137,16 +137,18 @@ pub struct Topics<P: Peer> {
     patterns: usize,
     /// This node's subscriptions, indexed by pattern.
     local: Index<SubscriptionId>,
-    /// The subscriptions that are behind, and not yet stalled.
+    /// The subscriptions whose readers have fallen behind, but have not yet timed out.
     behind: BTreeSet<SubscriptionId>,
     pool: Pool,
 
     /// The members' subscriptions, indexed by pattern.
     remote: Index<(P, SubscriptionId)>,
     role: Role,
-    /// The number of messages published so far. A message counts once for each part of a divided
-    /// batch that holds it. A new link starts its sequence numbers at this value. If a forgotten
-    /// member returns, the jump in the numbers tells it that it may have missed messages.
+    /// The number of messages published so far. If a batch is divided among several groups of
+    /// subscribers, a message counts once per group that gets it.
+    ///
+    /// A new link starts its sequence numbers at this value. If a forgotten member returns, the
+    /// jump in the numbers tells it that it may have missed messages.
     published: u64,
     /// The total size of the messages published so far.
     volume: u64,

@@ -14,10 +14,12 @@ use tokio::time::Instant;
 /// Fewer messages than this cause no delay.
 const BURST: usize = 8;
 
-/// A delay ends after this many messages, which fill the datagrams to several subscribers.
+/// A delay ends after this many messages. That is enough to fill datagrams even if the messages are
+/// spread over several subscribers.
 const MAX_MESSAGES: usize = 2048;
 
-/// A delay ends when the node's task next runs after this time.
+/// The time limit of a delay. The limit is checked only when the node's task runs, so a delay can
+/// last longer.
 const MAX_DELAY: Duration = Duration::from_micros(250);
 
 /// Counts the messages that have joined a batch since the node's task last looked.

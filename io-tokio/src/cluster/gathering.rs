@@ -9,15 +9,16 @@ use std::task::Poll;
 
 use tokio::task::yield_now;
 
-/// A load is remembered for this many turns of the node's event loop. This gives the handlers for a
-/// burst of queries time to finish.
+/// After seeing concurrent queries, the node's task keeps yielding to other tasks for this many
+/// turns of its event loop. This gives the handlers for a burst of queries time to finish.
 const TURNS: u8 = 16;
 
 /// From this many queries on, the node's task waits until its thread has nothing else to do. That
 /// proved faster with 64 callers, but slower with 4.
 const MANY: usize = 16;
 
-/// For how many more turns each load is assumed.
+/// Two countdowns, in turns of the event loop. `several` restarts whenever more than one query is
+/// in progress, and `many` whenever at least `MANY` are.
 #[derive(Default)]
 pub(super) struct Gathering {
     several: u8,

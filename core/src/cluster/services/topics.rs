@@ -461,9 +461,12 @@ impl TopicsService {
         Ok(pending)
     }
 
-    /// Whether a confirmation may take one of the reserved slots, which are as many as the regular
-    /// ones. A subscriber that does not acknowledge can fill the regular slots, but only a sixteenth
-    /// of the reserve.
+    /// Whether a confirmed publication may exceed the limit on pending confirmations.
+    ///
+    /// A subscriber that does not acknowledge can use up that limit, which would block all topics.
+    /// A reserve of the same size is therefore kept for topics whose subscribers keep up. A topic
+    /// cannot use the reserve once the unacknowledged batches of one subscriber amount to a
+    /// sixteenth of the limit.
     fn may_use_reserve(&self, view: &NodeView, topic: &Subject) -> bool {
         let slots = view.config.limits().confirmations as usize;
         self.confirming.pending.len() < 2 * slots

@@ -5,9 +5,10 @@
 //! but only if at least half of the other subscribers keep up. Otherwise the publisher is simply
 //! too fast, and a queue would help nobody.
 //!
-//! The recent subscribers of other topics count, too, because an application often publishes all
-//! of its topics in one loop. A member is *recent* until `Settings::capacity` more bytes have been
-//! published without it. Time plays no part, so a member stays recent while that loop is blocked.
+//! Recent subscribers of other topics also count among these other subscribers, because an
+//! application often publishes all of its topics in one loop. A member is *recent* until
+//! `Settings::capacity` bytes have been published since the last message for that member. The limit
+//! is not a time, so a member stays recent while the application's loop is blocked.
 
 use alloc::vec::Vec;
 
@@ -54,8 +55,9 @@ impl<P: Peer> Topics<P> {
             return true;
         }
 
-        // If most of a large audience lags, the publisher's own link is the bottleneck. Subscribers
-        // of quiet topics would still seem to keep up.
+        // Consult the subscribers of other topics only if this topic has few subscribers. If many
+        // subscribers lag, the publisher's own link is the bottleneck, although subscribers of
+        // quiet topics would still seem to keep up.
         let is_small = answering <= self.settings.fanout.pow(2);
         let recent = || self.recent_besides(&subscribers);
         let also_prompt = || recent().filter(|it| keeps_up(it) && it.paused.is_empty()).count();
@@ -74,7 +76,8 @@ impl<P: Peer> Topics<P> {
         found
     }
 
-    /// The responsive recent subscribers without a backlog, except for these sorted members.
+    /// Returns the links to recent subscribers that are responsive and have no backlog. Excludes
+    /// `members`, which must be sorted.
     fn recent_besides(&self, members: &[P]) -> impl Iterator<Item = &Link> {
         let counts = |it: &&P| members.binary_search(it).is_err() && !self.backlogs.contains(**it);
         let links = self.recent.iter().filter(counts).map(|peer| &self.links[peer]);

@@ -5,8 +5,9 @@
 //! so that the member can report them as missed. A publication gets its sequence number only when
 //! it leaves the backlog. Members share one copy of each batch.
 //!
-//! A publication with `Overflow::Drop` is *droppable*. Only other droppable publications count
-//! against its limits, so a lossless topic that lags cannot cause losses on another topic.
+//! A publication with `Overflow::Drop` is *droppable*. Whether it fits into a backlog depends only
+//! on the droppable bytes already queued. A lagging lossless topic therefore cannot cause losses on
+//! another topic.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -1,9 +1,9 @@
 //! Divides a batch whose topics have different subscribers.
 //!
-//! The subscribers of a topic are its *audience*. The messages for one audience stay together, even
-//! if messages for other audiences were published between them. A subscription must see the order
-//! of publication, however. So if a subscription spans several audiences, its member gets the
-//! messages of all these audiences in one part.
+//! The subscribers of a topic are its *audience*. Normally the batch is divided into one *part* per
+//! audience. However, a subscription with a wildcard can match messages for several audiences, and
+//! must receive them in the order of publication. These audiences are the subscription's *span*.
+//! The subscribing member gets all messages of the span in one part.
 //!
 //! ```text
 //! 1: function Divide(batch)

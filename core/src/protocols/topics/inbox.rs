@@ -1,10 +1,13 @@
 //! The receive queue of one subscription. If it overflows, messages are dropped and replaced by a
 //! *gap*: an entry that tells the reader how many were missed.
 //!
-//! A subscription is *behind* once its unread messages fill its share of the [pool](super::pool).
-//! It then pauses its publishers. A pause also stops these topics for the node's other
-//! subscriptions. So if another subscription keeps up, the queue first grows by the *allowance*. A
-//! subscription that is behind, and is not read for `patience` periods, is *stalled*.
+//! A subscription is *behind* once its unread messages fill its share of the node's memory
+//! [pool](super::pool). It then asks its publishers to pause the matching topics. A subscription
+//! that is behind, and is not read for `Settings::patience` periods, is *stalled*.
+//!
+//! A pause also withholds these topics from the node's other subscriptions. So if another
+//! subscription keeps up, the pause is postponed until the queue has grown by a further
+//! `Settings::allowance` bytes, the *allowance*.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -45,7 +48,8 @@ pub(super) struct Inbox<P: Peer> {
     allowance: u64,
     /// The periods without a read while the subscription was behind.
     pub(super) unread: u8,
-    /// Whether the reader is reachable. Only then does this queue count in confirmations.
+    /// Whether the reader is reachable. If not, this queue is ignored when the node tells a
+    /// publisher whether a message was queued.
     pub(super) is_attended: bool,
 }
 
@@ -79,8 +83,8 @@ impl<P: Peer> Inbox<P> {
         self.unread >= settings.patience && !self.is_empty()
     }
 
-    /// Whether the subscription is behind. With `Overflow::Drop`, a full queue is normal, and
-    /// matters only while the pool is tight.
+    /// Whether the subscription is behind. With `Overflow::Drop`, a full queue is normal, so the
+    /// subscription counts as behind only while the pool is nearly full.
     pub(super) fn is_behind(&self, pool: &Pool, settings: &Settings) -> bool {
         self.bytes >= pool.share(settings)
             && (self.overflow == Overflow::Wait || pool.is_tight(settings))
@@ -90,7 +94,8 @@ impl<P: Peer> Inbox<P> {
         2 * self.bytes < pool.share(settings)
     }
 
-    /// Takes the allowance if another subscription has overtaken this one.
+    /// Grants this queue the allowance if another subscription keeps up. The evidence is that a
+    /// reader has emptied its queue, ending with an entry no older than this queue's oldest.
     pub(super) fn claim_allowance(&mut self, pool: &Pool, settings: &Settings) {
         if self.queue.front().is_some_and(|(_, oldest)| pool.is_overtaken(*oldest)) {
             self.allowance = settings.allowance;

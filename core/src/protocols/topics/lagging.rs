@@ -142,9 +142,9 @@ impl<P: Peer> Topics<P> {
     /// Finds the members whose backlogs begin with the same batch as `peer`'s, so that one relay
     /// tree can serve them all. Each is returned with the version of its subscription table.
     ///
-    /// If some of these members have full windows, returns `None` to wait for them. They are left
-    /// out instead once `peer`'s window is nearly empty, unless earlier batches are still
-    /// travelling down a tree to them.
+    /// If some of these members have full windows, returns `None` to wait for them. The wait ends
+    /// once `peer`'s window is nearly empty and no earlier batch is still travelling down a tree to
+    /// those members. The result then omits the members with full windows.
     fn cohort(&self, me: P, (peer, version): (P, u64), it: &Accepted) -> Option<Vec<(P, u64)>> {
         let can_share =
             |peer: &P| self.links[peer].can_relay() && self.links[peer].paused.is_empty();
@@ -174,8 +174,10 @@ impl<P: Peer> Topics<P> {
         self.backlogs.members().into_iter().for_each(|peer| self.refill(context, peer));
     }
 
-    /// Sends the backlogs in spite of pauses, since a subscription's queue has capacity for several
-    /// allowances. That does not hold for a member with a memory limit.
+    /// Sends the backlogs even to members that have asked for a pause, because this node is about
+    /// to stop. By default, a subscription's queue is large enough for several full backlogs.
+    ///
+    /// A member with a memory limit may have smaller queues, so its pauses still apply.
     pub(super) fn ignore_pauses(&mut self, context: &mut Context<'_, P, Self>) {
         self.backlogs.ignore_pauses(|peer| self.links[peer].outbox.limit.is_none());
         self.review_backlogs(context);

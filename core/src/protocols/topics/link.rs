@@ -44,8 +44,8 @@ pub(super) struct Link {
     pub(super) paused: BTreeMap<SubscriptionId, u8>,
     /// Whether the member had a paused subscription when the current period began.
     pub(super) has_slow_reader: bool,
-    /// The publisher's `volume` after its latest publication for the member. `None` unless the
-    /// member is a recent subscriber.
+    /// The total bytes that this node had published (`Topics::volume`) just after its latest
+    /// publication for the member. `None` if nothing was published for the member recently.
     pub(super) served_at: Option<u64>,
     pub(super) outbox: Outbox,
     /// The unacknowledged batches that reach the member through a relay, by sequence number.

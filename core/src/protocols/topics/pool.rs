@@ -42,7 +42,8 @@ impl Pool {
         self.bytes
     }
 
-    /// Whether the queues hold so much that uncounted memory could matter for the total.
+    /// Whether the queues hold more than an eighth of the pool. A queued payload can keep its whole
+    /// datagram allocated, which the pool does not count. In a busy pool, that overhead matters.
     pub(super) fn is_busy(&self, settings: &Settings) -> bool {
         self.bytes > reserve(settings)
     }
@@ -51,7 +52,7 @@ impl Pool {
         self.bytes > settings.total - reserve(settings)
     }
 
-    /// The unread bytes at which a subscription is behind.
+    /// The number of unread bytes at which a subscription counts as having fallen behind.
     pub(super) fn share(&self, settings: &Settings) -> u64 {
         match self.is_tight(settings) {
             true => settings.backlog.min(reserve(settings) / self.subscriptions).max(1),
@@ -59,7 +60,8 @@ impl Pool {
         }
     }
 
-    /// Numbers a new arrival. All of its queues must `hold` it before the next call.
+    /// Numbers a new arrival. Every queue that takes the arrival must call `hold` before the next
+    /// arrival is numbered.
     pub(super) fn next_arrival(&self, size: u64) -> Arrival {
         Arrival { number: self.latest + 1, size }
     }
@@ -90,12 +92,12 @@ impl Pool {
         }
     }
 
-    /// Notes that a subscription has been read to its end, which was this arrival.
+    /// Notes that a reader has emptied its queue. `last` is the last entry that it read.
     pub(super) fn on_drained(&mut self, last: Arrival) {
         self.drained = self.drained.max(last.number);
     }
 
-    /// Whether some subscription has been read to its end, up to this arrival or a later one.
+    /// Whether some reader has emptied its queue by reading this arrival or a later one.
     pub(super) fn is_overtaken(&self, arrival: Arrival) -> bool {
         arrival.number <= self.drained
     }

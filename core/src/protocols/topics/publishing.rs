@@ -121,8 +121,9 @@ impl<P: Peer> Topics<P> {
         is_paused
     }
 
-    /// Publishes a batch (lines 4 to 7). If its topics have different subscribers,
-    /// `Notice::Published` reports the highest number of recipients of any part.
+    /// Publishes a batch (lines 4 to 7). If its topics have different subscribers, the batch is
+    /// divided into parts. `Notice::Published` then reports the largest recipient count of any
+    /// part.
     pub(super) fn publish(
         &mut self,
         context: &mut Context<'_, P, Self>,

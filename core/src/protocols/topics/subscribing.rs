@@ -144,8 +144,9 @@ impl<P: Peer> Topics<P> {
         }
     }
 
-    /// Whether a message on this topic would join the queue of a subscription that is behind.
-    /// While the pool is busy, any queue with unread messages counts as long.
+    /// Whether a message on this topic would join a long queue. A queue is long if its reader has
+    /// fallen behind. While the subscriptions together use much memory (`Pool::is_busy`), every
+    /// non-empty queue counts as long.
     fn has_long_queue(&self, topic: &Subject) -> bool {
         let Self { inboxes, pool, settings, .. } = self;
         let is_long = |it: &Inbox<P>| {
@@ -228,8 +229,10 @@ impl<P: Peer> Topics<P> {
         }
     }
 
-    /// Queues an entry in the matching subscriptions that existed at this table version. Returns
-    /// whether at least one attended subscription matched, and all attended ones had capacity.
+    /// Queues an entry in the matching subscriptions that existed at this table version.
+    ///
+    /// Returns `true` if at least one subscription matched and none dropped the entry. The result
+    /// ignores subscriptions whose readers are unreachable.
     fn deliver(
         &mut self,
         context: &mut Context<'_, P, Self>,

@@ -250,8 +250,10 @@ impl TopicOracle {
         self.check_order(cluster, &self.subscriptions[subscription], key)
     }
 
-    /// Checks that no message on another topic has overtaken the one just delivered. The manual makes
-    /// one exception: another subscription of the node has paused only the overtaken topic.
+    /// Checks that no message on another topic has overtaken the message just delivered.
+    ///
+    /// The manual allows overtaking in one case: another subscription of the same node has paused
+    /// the earlier message's topic, but not the later message's topic.
     fn check_order(
         &self,
         cluster: &Cluster<'_>,

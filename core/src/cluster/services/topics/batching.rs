@@ -26,9 +26,10 @@ use crate::subject::{Pattern, Subject};
 /// that a linear search costs less than a protocol step.
 pub(super) const MAX_OPEN: usize = 64;
 
-/// A batch takes a second audience only while it is shorter than this many bytes per subscriber. A
-/// longer batch already outweighs its headers and relay routes. Ending it is then cheaper than
-/// sending separate copies to the members that span both audiences.
+/// A batch takes a second audience only while it is shorter than this many bytes per subscriber.
+///
+/// Sharing a batch saves headers, but members that belong to both audiences may need separate
+/// copies. In a longer batch the headers matter little, so it is cheaper to start a new batch.
 const SHORT_PER_MEMBER: u64 = 128;
 
 type Machine = Topics<SocketPeer>;
@@ -38,11 +39,12 @@ pub(super) struct Batches {
     open: Vec<OpenBatch>,
     /// The audiences of the open batches. No two have the same members.
     audiences: Vec<OpenAudience>,
-    /// For each pattern that matches a waiting message, the index of that message's batch. The key
-    /// is the pattern's first subscription. A batch ends before such a subscription changes.
+    /// For each pattern that matches a waiting message, the index of that message's batch. The
+    /// batch is said to *hold* the pattern. A pattern is identified by its first subscription. This
+    /// key stays valid, because the batch is sent before that subscription changes.
     holders: HashMap<(SocketPeer, SubscriptionId), usize>,
-    /// The free space in the send windows of overlapping audiences, after the open batches. `None`
-    /// if no audiences have overlapped since the last time that all batches were sent.
+    /// The bytes that will remain free in the send windows of overlapping audiences once the open
+    /// batches are sent. `None` if no audiences have overlapped since `open` was last empty.
     spare: Option<u64>,
     /// The cached subscribers of the topic that was looked up last.
     audience: Audience<SocketPeer>,
@@ -196,7 +198,8 @@ impl Batches {
         self.audience.patterns().iter().all(|it| *self.holders.entry(*it).or_insert(batch) == batch)
     }
 
-    /// The batches that a message on the latest topic must not overtake.
+    /// The *predecessors* of a message on the topic that was looked up last. These are the open
+    /// batches that share a subscription with the message, so the message must not overtake them.
     fn predecessors(&self) -> impl Iterator<Item = usize> {
         self.audience.patterns().iter().filter_map(|it| self.holders.get(it).copied())
     }
@@ -208,9 +211,11 @@ impl Batches {
         self.audiences.iter_mut().for_each(|it| it.admitted = Family::default());
     }
 
-    /// Adds the first message to an audience, and returns the number of its subscribers. The caller
-    /// must first end all [conflicting batches](Self::take_conflicting). At most one predecessor is
-    /// then left, which takes the message. Otherwise the message opens a batch.
+    /// Adds the first message for an audience, and returns the number of its subscribers.
+    ///
+    /// The caller must first end all [conflicting batches](Self::take_conflicting), which leaves at
+    /// most one [predecessor](Self::predecessors). The message joins that batch if there is one,
+    /// and opens a new batch otherwise.
     pub(super) fn begin(
         &mut self,
         (machine, me): (&Machine, SocketPeer),

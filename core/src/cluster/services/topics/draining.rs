@@ -11,8 +11,9 @@ use crate::protocols::topics::Topics;
 /// about 120 s at 70 kbit/s.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How long before a hard deadline the node stops waiting for slow readers, and sends them their
-/// backlogs. The default allowance takes this long at 34 Mbit/s.
+/// How long before a hard deadline the node stops waiting for slow readers, and sends all that it
+/// has queued for them. By default that is up to 8 MiB per member, which takes this long at 34
+/// Mbit/s.
 const LAST_CALL: Duration = Duration::from_secs(2);
 
 #[derive(Default)]

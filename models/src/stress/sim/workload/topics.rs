@@ -97,8 +97,9 @@ fn read(cluster: &mut Cluster<'_>, oracle: &mut TopicOracle, pid: Pid) -> Verdic
         loop {
             let Subscription { id, index, reader, reads_at } =
                 cluster.processes[pid].topics.subscriptions[slot];
-            // This delivers the node's own due batches. Otherwise a pause could begin and end within
-            // one read, unseen by the oracle.
+            // Polling delivers the due batches that the node has published to itself, which may
+            // make a subscription pause its publisher. If the read below delivered them, that pause
+            // could begin and end within one call, and the oracle would miss it.
             cluster.processes[pid].endpoint.poll_readable();
             oracle.on_poll(cluster, index);
             if reads_at > cluster.now {

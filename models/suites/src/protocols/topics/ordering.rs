@@ -36,7 +36,8 @@ fn divided<X: Protocol<ModelPeer>>() -> World<X> {
 }
 
 /// The slow reader starts with one unread message, and pauses `a` when the second arrives. Node 2
-/// has kept up with another topic, which would normally earn the slow reader an allowance.
+/// has kept up with another topic, so the publisher would normally continue, and queue the paused
+/// messages for the slow reader.
 fn paused<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
     (settings.backlog, settings.allowance) = (200, 1);

@@ -49,7 +49,8 @@ fn slow_reader() -> Vec<Step> {
     vec![Step::Subscribe { pattern, reads: false }, Step::Report(Report::Working)]
 }
 
-/// In rounds, a pause is always renewed before it expires.
+/// Runs the model in synchronous rounds. A slow subscriber then always renews its request to pause
+/// the publisher before that request expires.
 fn in_rounds<X: Protocol<ModelPeer>>(mut case: World<X>) -> World<X> {
     case.setting.scheduler = Scheduler::Rounds;
     settled(case)
