@@ -11,11 +11,11 @@
 //!   probability `c`, all of them miss it with probability `(1 - c)^f`.
 //! - With [symmetric](Links::Symmetric) views, picture each node with `view` half-links, or *ends*,
 //!   which are paired at random to form links (the configuration model). An end is *free* until a
-//!   message crosses its link. Suppose that `p` ends are free in total, and messages leave through
-//!   `m` of them. Each free end then receives a message with probability `m / p`. Now take a node
-//!   that has not been asked, and let `q` be the probability that a given end of that node is free.
-//!   Each of its ends receives a message with probability `q m / p`, so the node is missed with
-//!   probability `(1 - q m / p)^view`.
+//!   message is sent over its link, even if that message is lost. Suppose that `p` ends are free in
+//!   total, and messages leave through `m` of them. Each free end is then the target of a message
+//!   with probability `m / p`. Now take a node that has not been asked. Lost messages may have used
+//!   some of its ends, so let `q` be the probability that a given end is still free. The node is
+//!   missed with probability `(1 - (1 - loss) q m / p)^view`.
 //!
 //! A node may receive the query from several neighbours. When it forwards the query, it skips only
 //! the first of them, so it may send over links that are no longer free.

@@ -13,7 +13,7 @@
 //!   broadcast │  ▲ delivered   search, │  ▲ asked, hit,   │ supply,    ▲ size
 //!             ▼  │             matches ▼  │ ended          ▼ estimate   │
 //!      broadcast: Broadcast       search: Search         census: SizeEstimator
-//!             │       ▲ size, at most n │                   │    │ wanted ▼ sampled
+//!             │       ▲ size bound      │                   │    │ ▲ sampled node
 //!             │       └─────────────────│───────────────────┘    │
 //!             └────────────┬────────────┘                        │
 //!                          ▼ neighbours                          ▼ walks
@@ -21,6 +21,8 @@
 //! ```
 //!
 //! The broadcast layer computes its fanout from the upper bound of the estimated cluster size.
+//! When the estimator needs a random node, the overlay takes a random walk, and returns the node at
+//! which the walk has ended.
 //!
 //! All nodes of a cluster must run the same stack, since each message is tagged with its layer's
 //! position in the stack.

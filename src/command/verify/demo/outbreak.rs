@@ -70,8 +70,8 @@ fn introduce(output: Output, arguments: &Arguments) {
 }
 
 /// Estimates by how many periods a single run typically deviates from the prediction. The deviation
-/// arises at the start, while few nodes have the message. It is about the time that the number of
-/// informed nodes then takes to grow by a factor of e.
+/// arises at the start, while the number of informed nodes is small and grows exponentially. The
+/// deviation roughly equals the time in which that number grows by a factor of e.
 fn scatter(theory: &Logistic) -> f64 {
     theory.periods_until(E / (1.0 + E)) - theory.periods_until(0.5)
 }

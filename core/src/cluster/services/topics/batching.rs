@@ -6,9 +6,10 @@
 //! a batch of its own. If one subscription spans several audiences, these audiences share a batch,
 //! which the protocol later divides.
 //!
-//! **Flow control** is checked only for the first message to an audience. The batch may then grow
-//! to the size of the send window that was free at that time. If audiences have members in common,
-//! all open batches together must also fit into their windows.
+//! **Flow control** is checked only for the first message to an audience. Each subscriber has a send
+//! window. A batch may grow to the smallest free space among these windows, up to a fixed share of a
+//! window. If a new audience overlaps an open one, all open batches together must also fit into the
+//! free window of each member of the new audience.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -40,8 +41,9 @@ pub(super) struct Batches {
     /// The audiences of the open batches. No two have the same members.
     audiences: Vec<OpenAudience>,
     /// For each pattern that matches a waiting message, the index of that message's batch. The
-    /// batch is said to *hold* the pattern. A pattern is identified by its first subscription. This
-    /// key stays valid, because the batch is sent before that subscription changes.
+    /// batch is said to *hold* the pattern. Several subscriptions can have the same pattern; the key
+    /// is the first of them. No key goes stale, because a batch is sent before such a subscription
+    /// changes.
     holders: HashMap<(SocketPeer, SubscriptionId), usize>,
     /// The bytes that will remain free in the send windows of overlapping audiences once the open
     /// batches are sent. `None` if no audiences have overlapped since `open` was last empty.
