@@ -7,6 +7,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use core::ops::RangeBounds;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -163,7 +164,7 @@ impl<P: Peer> Queries<P> {
             Some(stage @ Stage::Asked) => {
                 *stage = Stage::Offered(length);
                 open.offers.push_back(from);
-                self.fetch(context);
+                self.fetch_for(context, id);
             }
             Some(Stage::Fetching(_)) if is_lost => context.send(Message::Fetch { id }, &[from]),
             _ => {}
@@ -173,8 +174,14 @@ impl<P: Peer> Queries<P> {
     /// Fetches offered answers while the byte budget allows. Handlers with few bytes in transit go
     /// first, so that their answers do not wait behind the whole backlog of another handler.
     fn fetch(&mut self, context: &mut Context<'_, P, Self>) {
-        self.fetch_up_to(context, self.settings.budget / PRIORITY_DIVISOR);
-        self.fetch_up_to(context, self.settings.budget);
+        self.fetch_up_to(context, .., self.settings.budget / PRIORITY_DIVISOR);
+        self.fetch_up_to(context, .., self.settings.budget);
+    }
+
+    /// Fetches the offered answers of one query. This suffices after a step that has freed none of
+    /// the byte budget, since the other queries have already fetched all that they may.
+    fn fetch_for(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        self.fetch_up_to(context, id..=id, self.settings.budget);
     }
 
     /// Fetches offered answers, oldest query first. Skips a query if its handler already has at
@@ -182,9 +189,14 @@ impl<P: Peer> Queries<P> {
     ///
     /// Unread bytes are counted per query. If the application stops reading one query's answers,
     /// only that query stops fetching.
-    fn fetch_up_to(&mut self, context: &mut Context<'_, P, Self>, share: u64) {
+    fn fetch_up_to(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        queries: impl RangeBounds<QueryId>,
+        share: u64,
+    ) {
         let budget = self.settings.budget;
-        for (&id, open) in &mut self.open {
+        for (&id, open) in self.open.range_mut(queries) {
             while let free @ 1.. = budget.saturating_sub(self.fetching)
                 && open.unread < budget
                 && let Some(turn) =
@@ -225,10 +237,15 @@ impl<P: Peer> Queries<P> {
         }
         self.slots.refund(from, &open.name, open.permit);
         if let Stage::Fetching(length) = stage {
+            // A single member may use half of the budget. So while less than half is in use, no
+            // offer waits for the budget, and the open queries need not be searched.
+            let offers_may_wait = 2 * self.fetching >= self.settings.budget;
             self.fetching -= u64::from(length);
             self.fetching_by_member.subtract(from, length.into());
             self.fetching_by_handler.subtract(open.name.clone(), length.into());
-            self.fetch(context);
+            if offers_may_wait {
+                self.fetch(context);
+            }
         }
     }
 
@@ -241,7 +258,7 @@ impl<P: Peer> Queries<P> {
             self.slots.release(open.permit);
             self.open.remove(&id);
         } else if !open.offers.is_empty() {
-            self.fetch(context);
+            self.fetch_for(context, id);
         }
     }
 
