@@ -401,7 +401,11 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_l
         assert!(asked.out.contains("2 of 3 members answered"), "{asked:?}");
         assert!(asked.out.contains("not supported by the release of old"), "{asked:?}");
     }
-    assert!(new[0].call(&["members"], "").contains("old  (earlier release; lacks hosting, map, "));
+    let members = new[0].call(&["members"], "");
+    assert!(
+        members.contains("old  (earlier release; lacks forwarding, hosting, map, "),
+        "{members}"
+    );
     new[1].node.wait_for_stderr("(old) lacks the capability `queries`");
     let log = old.node.end("TERM").err;
     assert!(!log.contains("WARN"), "{log}");
