@@ -62,7 +62,7 @@ def reveal_released(crate: Any) -> None:
     cargo-semver-checks skips what is hidden in a release, and all that such a module contains.
     """
     for item in crate["index"].values():
-        is_kept = "Kept for compatibility" in (item["docs"] or "")
+        is_kept = "kept for compatibility" in (item["docs"] or "").lower()
         if is_kept or "use" in item["inner"] or "function" in item["inner"]:
             item["attrs"] = [it for it in item["attrs"] if "doc(hidden)" not in str(it)]
 
