@@ -6,6 +6,7 @@
 //! distinguishes successive processes at one address.
 
 mod absent;
+mod completeness;
 mod forgetting;
 mod freshness;
 mod names;
@@ -26,6 +27,7 @@ pub use freshness::Stale;
 pub use readiness::NotReady;
 pub(super) use wire::departure;
 
+use self::completeness::Completeness;
 use self::forgetting::Retention;
 use self::outdated::Outdated;
 use self::readiness::Connectivity;
@@ -50,6 +52,7 @@ pub(super) struct Lifecycle {
     machine: Machine,
     host: Host<Machine>,
     pub(super) connectivity: Connectivity,
+    completeness: Completeness,
     retention: Retention,
     pub(super) outdated: Outdated,
     /// Older members with this node's name. Such a member may be this node's own crashed
@@ -71,6 +74,7 @@ impl Lifecycle {
             machine,
             host: Host::new(TICK, seed),
             connectivity: Connectivity::new(view.now),
+            completeness: Completeness::default(),
             retention: Retention::default(),
             outdated: Outdated::default(),
             namesakes: BTreeSet::new(),
@@ -132,7 +136,7 @@ impl Lifecycle {
         let known = self.machine.list;
         let list = match &view.node.protocol.neighbors {
             Provider::List(list) => List {
-                is_complete: list.is_complete(),
+                is_complete: self.completeness.observe(list, self.machine.joining.is_done()),
                 is_ahead: list.is_ahead(),
                 is_slowed: list.slowdown() > 1,
                 is_last: list.size() == 1 && self.with_view(view).is_last(),

@@ -65,7 +65,7 @@ pub use packet::{Ack, Data, Packet};
 use packet::{Chunk, MAX_SPAN, RANGES, varint_len};
 
 /// The send window: how far the sender may run ahead of its first unacknowledged chunk, in chunks.
-/// It is large enough for four broadcast streams that each use their whole flow control window.
+/// The send window has room for the whole flow control windows of four broadcast streams.
 const WINDOW: u64 = 1024;
 
 /// The threshold for detecting an MTU black hole: a path that drops large datagrams but delivers

@@ -15,7 +15,7 @@
 //!
 //! This stack reports the cluster size to the layers above. At first it reports a configured size,
 //! and later the upper bound of each estimate. The [`rendezvous`] layer receives that bound, too.
-//! Its job is to merge separate overlays that share a *seed*, a configured address for joining.
+//! That layer merges separate overlays that share a *seed*, a configured address for joining.
 
 use alloc::vec::Vec;
 

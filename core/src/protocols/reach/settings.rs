@@ -30,7 +30,7 @@ pub struct Settings {
     /// The maximum number of tracked messages.
     pub messages: u32,
     /// The maximum number of senders (*origins*) whose messages and requests this node remembers.
-    /// It should equal the broadcast layer's limit, `streams::Settings::streams`.
+    /// This number should equal the broadcast layer's limit, `streams::Settings::streams`.
     pub origins: u16,
     /// The share of the asked members that is expected to stay silent despite retries. Samples are
     /// sized to tolerate it.

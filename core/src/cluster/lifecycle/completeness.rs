@@ -1,0 +1,87 @@
+//! Decides whether the member list counts as complete while the node copies another member's list.
+//!
+//! A node that has joined still copies a list whenever anti-entropy finds a difference. Such a copy
+//! takes seconds if a page is lost or its source stops, and an incomplete list holds back all
+//! confirmations. Most copies only update existing entries, so they leave the list as complete as
+//! it was.
+//!
+//! If the number of live members grows during a copy, or in the step that starts it, two clusters
+//! may be merging. The remaining pages may then hold many more members, so the list counts as
+//! incomplete until the copy ends.
+
+use crate::SocketPeer;
+use crate::protocols::membership::Membership;
+
+#[derive(Default)]
+pub(super) struct Completeness {
+    /// The number of live members at the latest observation, if the list counted as complete.
+    size: Option<u32>,
+}
+
+impl Completeness {
+    /// Returns whether `list` counts as complete. Call this after each change of the list.
+    pub(super) fn observe(&mut self, list: &Membership<SocketPeer>, has_joined: bool) -> bool {
+        let has_not_grown = self.size.is_some_and(|size| list.size() <= size);
+        let is_complete = list.is_complete() || has_joined && has_not_grown;
+        self.size = is_complete.then_some(list.size());
+        is_complete
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Event;
+    use crate::cluster::config::TICK;
+    use crate::cluster::confirm::check_list;
+    use crate::cluster::testing::{Fixture, peer};
+    use crate::cluster::{Message, Requirement, SendError};
+    use crate::driver::Host;
+    use crate::protocols::membership::{self, Kind, Record, State};
+    use crate::stacks::provider::Message::List;
+
+    const FIRST_PAGE: (u32, u32) = (0, 1);
+    const SECOND_PAGE: (u32, u32) = (1, 2);
+    const LAST_PAGE: (u32, u32) = (2, 0);
+
+    /// Delivers a page of node 2's list, which holds `member`.
+    fn receive(fixture: &mut Fixture, (at, next): (u32, u32), member: u16, state: State) {
+        let records = [Record::new(peer(member), 1, state)].into();
+        let page = membership::Message { kind: Kind::Piece { at, next }, digest: 1, records };
+        let event = Event::Message { from: peer(2), message: Message::Neighbors(List(page)) };
+        let Fixture { view, lifecycle, transport, .. } = fixture;
+        Host::new(TICK, 0).step(view.now, &mut view.node, event).for_each(drop);
+        assert_eq!(view.list().expect("it is a member").is_complete(), next == 0);
+        lifecycle.observe(view, transport);
+    }
+
+    fn may_confirm(fixture: &mut Fixture) -> Result<(), SendError> {
+        let cx = fixture.cx();
+        check_list(cx.lifecycle, &Requirement::default(), &cx.view.members())
+    }
+
+    #[test]
+    fn a_copy_of_known_members_leaves_the_node_confirming_and_fresh() {
+        let mut fixture = Fixture::joined(1, &[2, 3]);
+        receive(&mut fixture, FIRST_PAGE, 3, State::Alive);
+        assert_eq!(may_confirm(&mut fixture), Ok(()));
+        assert_eq!(fixture.cx().lifecycle.freshness(), Ok(()));
+    }
+
+    #[test]
+    fn a_copy_that_reveals_a_member_holds_back_confirmations_until_it_ends() {
+        let mut fixture = Fixture::joined(1, &[2, 3]);
+        receive(&mut fixture, FIRST_PAGE, 4, State::Alive);
+        assert_eq!(may_confirm(&mut fixture), Err(SendError::NotJoined));
+        receive(&mut fixture, SECOND_PAGE, 3, State::Left);
+        assert_eq!(may_confirm(&mut fixture), Err(SendError::NotJoined));
+        receive(&mut fixture, LAST_PAGE, 5, State::Alive);
+        assert_eq!(may_confirm(&mut fixture), Ok(()));
+    }
+
+    #[test]
+    fn a_joining_node_waits_for_the_end_of_any_copy() {
+        let mut fixture = Fixture::started(1, &[2, 3]);
+        receive(&mut fixture, FIRST_PAGE, 3, State::Alive);
+        assert!(!fixture.lifecycle.machine.list.is_complete);
+    }
+}
