@@ -151,7 +151,7 @@ pub enum Stage {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct List {
     /// Whether the list has been copied completely or needs no copy, and no copy is in progress.
-    /// Once the node has joined, the caller may disregard a copy during which the list does not grow.
+    /// Once the node has joined, the caller may disregard a copy that adds no live member.
     pub is_complete: bool,
     /// Whether the list is newer than the neighbourhood. The neighbourhood is the life cycle's copy
     /// of the live members, and can lag behind the list.
