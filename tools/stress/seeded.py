@@ -35,7 +35,8 @@ class Bug(NamedTuple):
     wrong: str
     # A later safeguard that would mask the bug.
     also: "Bug | None" = None
-    # What to search, if the bug is too rare for the default seeds.
+    # Where the search begins, if the first seeds miss the bug. If the given seed no longer shows
+    # the bug, the search goes on with the next 999 seeds.
     search: str = "--seed=0"
 
 
@@ -43,7 +44,9 @@ BUGS = {
     "a-publisher-waits-for-the-slowest": Bug(
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
     ),
-    "a-writer-waits-for-the-slowest": Bug("transport/table.rs", "bytes >= allowance", "true"),
+    "a-writer-waits-for-the-slowest": Bug(
+        "transport/table.rs", "bytes >= allowance", "true", search="--seed=319"
+    ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/view.rs",
         "Counts { live, known, expected: expected.unwrap_or(known + absent) }",
@@ -67,7 +70,10 @@ BUGS = {
     ),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug(
-        "cluster/lifecycle/view.rs", "self.machine.may_be_restarting()", "false"
+        "cluster/lifecycle/view.rs",
+        "self.machine.may_be_restarting()",
+        "false",
+        search="--seed=3028",
     ),
     "restarted-seeds-found-at-once": Bug(
         "protocols/lifecycle.rs",
@@ -75,7 +81,9 @@ BUGS = {
         "true",
         search="--faults=1",
     ),
-    "survivors-blame-themselves": Bug("protocols/roll_call.rs", "list.lacks_relays()", "false"),
+    "survivors-blame-themselves": Bug(
+        "protocols/roll_call.rs", "list.lacks_relays()", "false", search="--seed=3078"
+    ),
     "a-member-recovers-without-joining": Bug(
         "cluster/view.rs", "if is_new { Event::Joined } else { event }", "event"
     ),
@@ -106,13 +114,22 @@ BUGS = {
         "protocols/lifecycle/leaving.rs", "self.flush.is_offered", "false"
     ),
     "unread-nodes-block-their-source": Bug(
-        "protocols/streams.rs", "self.accepts && *quiet < self.settings.patience", "true"
+        "protocols/streams.rs",
+        "self.accepts && *quiet < self.settings.patience",
+        "true",
+        search="--seed=4077",
     ),
     "a-message-is-released-early": Bug(
-        "protocols/streams/stability.rs", "self.silent <= u16::from(patience)", "false"
+        "protocols/streams/stability.rs",
+        "self.silent <= u16::from(patience)",
+        "false",
+        search="--seed=888",
     ),
     "streams-never-age": Bug(
-        "protocols/streams.rs", "stream.silence = silence", "stream.silence = 0"
+        "protocols/streams.rs",
+        "stream.silence = silence",
+        "stream.silence = 0",
+        search="--seed=3830",
     ),
     "a-dead-subscriber-stays": Bug(
         "protocols/streams.rs",
@@ -123,16 +140,16 @@ BUGS = {
             "stream.subscribers.iter().any(|it| it.peer == member)",
             "false",
         ),
+        search="--seed=7486",
     ),
     "a-restarted-seed-is-synchronised": Bug(
         "cluster/services/map/starting.rs",
         "has_majority && !lifecycle.machine.may_be_restarting()",
         "true",
+        search="--seed=3606",
     ),
     "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
-    "dead-versions-return": Bug(
-        "protocols/map/replica.rs", "self.seen.insert(dots)", "()"
-    ),
+    "dead-versions-return": Bug("protocols/map/replica.rs", "self.seen.insert(dots)", "()"),
     "stored-before-the-commit": Bug(
         "cluster/services/map/acknowledging.rs", "it.prefix(writer)", "have"
     ),
@@ -153,7 +170,9 @@ BUGS = {
         "true",
         also=Bug("protocols/topics.rs", "self.links[&peer].confirmed < self.version", "false"),
     ),
-    "a-gap-is-confirmed": Bug("protocols/topics/publishing.rs", "intact.contains(&number)", "true"),
+    "a-gap-is-confirmed": Bug(
+        "protocols/topics/publishing.rs", "intact.contains(&number)", "true", search="--seed=3488"
+    ),
     "a-slow-subscription-pauses-no-publisher": Bug(
         "protocols/topics/subscribing.rs", "inbox.must_pause(pool, settings)", "false"
     ),
@@ -162,6 +181,7 @@ BUGS = {
         "!is_paused && !is_full || self.may_run_ahead(topic)",
         "self.links.values().all(|it| it.paused.is_empty())"
         " && (!is_full || self.may_run_ahead(topic))",
+        search="--seed=7629",
     ),
     "a-message-overtakes-a-batch": Bug(
         "cluster/services/topics/batching.rs", "self.holders.get(it).copied()", "None"
@@ -185,16 +205,22 @@ BUGS = {
         "protocols/handover.rs", "self.view.owner(*shard) == Some(asker)", "false"
     ),
     "a-silent-call-is-repeated": Bug(
-        "cluster/services/placement/calling.rs", "error.may_have_run()", "false"
+        "cluster/services/placement/calling.rs",
+        "error.may_have_run()",
+        "false",
+        search="--seed=3615",
     ),
     "a-second-state-is-dropped": Bug(
         "protocols/handover.rs", "context.notify(Notice::Merge(shard, state))", "()"
     ),
     "a-cut-link-drops-shards": Bug(
-        "cluster/services/placement/silence.rs", "relays(cx.view, to)", "Vec::new()"
+        "cluster/services/placement/silence.rs",
+        "relays(cx.view, to)",
+        "Vec::new()",
+        search="--seed=3175",
     ),
     "a-burst-is-a-black-hole": Bug(
-        "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=19917"
+        "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=57970"
     ),
 }
 
