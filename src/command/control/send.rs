@@ -242,7 +242,7 @@ impl Log {
             true => {
                 let them = if self.accepted == 1 { "it" } else { "them" };
                 log_info(format_args!(
-                    "{messages} accepted; the node keeps {them} until another one joins"
+                    "{messages} accepted; the node keeps {them} until another node joins"
                 ));
             }
             false => log_info(format_args!("{messages} accepted")),

@@ -222,7 +222,8 @@ impl BugReport {
 }
 
 impl Report {
-    /// Says what a cross-check of this suite has compared, such as `the number of states, 2 "always"`.
+    /// Says what a cross-check of this suite has compared, such as
+    /// `the number of states and the properties (2 "always")`.
     /// The wording may change between releases.
     #[must_use]
     pub fn compared(&self, opinion: &SecondOpinion) -> String {
@@ -244,7 +245,9 @@ impl Report {
         let kinds = [PropertyKind::Always, PropertyKind::Sometimes];
         match &Vec::from_iter(kinds.into_iter().filter_map(counted))[..] {
             [] => "the number of states only".into(),
-            properties => format!("the number of states, {}", properties.join(", ")),
+            properties => {
+                format!("the number of states and the properties ({})", properties.join(", "))
+            }
         }
     }
 

@@ -234,7 +234,10 @@ fn stateright_decides_dissemination_and_catches_a_bug_in_each_broadcast_protocol
 fn a_report_names_only_what_stateright_has_compared() {
     for (name, compared) in [
         ("membership-crash-2", "the number of states only"),
-        ("push-finite-3", "the number of states, 3 \"always\", 1 \"sometimes\""),
+        (
+            "push-finite-3",
+            "the number of states and the properties (3 \"always\", 1 \"sometimes\")",
+        ),
     ] {
         let report = &check_named(&[name])[0];
         let texts = Vec::from_iter(report.second_opinions.iter().map(|it| report.compared(it)));

@@ -24,9 +24,9 @@ pub enum SendError {
          read the events independently of sending"
     )]
     Deadlock,
-    /// The node does not have the member list, so it cannot know the recipients.
+    /// The node does not have the whole member list, so it cannot know the recipients.
     #[error(
-        "the node does not reach its cluster, so it does not know the members; wait if it has just started, otherwise check its seeds and the network"
+        "the node does not reach its cluster or is still copying the member list, so it does not know the members; try again shortly, and if the error persists, check the node's seeds and the network"
     )]
     NotJoined,
     /// The member list may lack members; see [`Requirement::trust_member_list`](crate::cluster::Requirement::trust_member_list).
