@@ -54,6 +54,12 @@ fn the_children_of_a_slow_relay_do_not_excuse_it() {
     assert!(stress(&["--seed=9319", "--runs=1"]).contains("no violation"));
 }
 
+/// In this seed, a subscriber's acknowledgement waits behind its own publication for the stall timeout.
+#[test]
+fn a_subscriber_with_a_busy_uplink_is_not_skipped() {
+    assert!(stress(&["--seed=59751", "--runs=1"]).contains("no violation"));
+}
+
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {

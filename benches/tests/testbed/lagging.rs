@@ -87,6 +87,21 @@ impl Feed {
         Self::new(size, |_| config.clone())
     }
 
+    /// The only subscriber sends 500 kB to the publisher at 256 kbit/s, in messages of `length`.
+    fn with_upload(length: usize) -> Self {
+        let mut feed = Self::new(2, |_| Config::default());
+        let upload = |testbed: &mut Testbed, length| {
+            testbed.call(1, |node, now| node.publish(now, "upload", vec![0; length])).is_ok()
+        };
+        feed.testbed.call(0, |node, now| node.subscribe(now, "upload")).expect("it is valid");
+        // A node's first publication waits for the members' subscriptions.
+        upload(&mut feed.testbed, 1);
+        feed.stream(10, 1000);
+        feed.testbed.impair(0, slow(256e3));
+        assert!((0..500_000 / length).all(|_| upload(&mut feed.testbed, length)));
+        feed
+    }
+
     fn step(&mut self, messages: usize) {
         self.waiting.extend(self.due.len()..self.due.len() + messages);
         self.due.extend(vec![self.testbed.now(); messages]);
@@ -175,6 +190,46 @@ fn a_slow_subscriber_delays_no_other_and_misses_nothing() {
         feed.testbed.impair(LEAF, Impairment::default());
         assert!(feed.delay(|it| it == LEAF) > millis(5000));
     }
+}
+
+/// The subscriber's upload takes 16 s, and its acknowledgements wait behind that data.
+#[test]
+fn a_subscriber_that_fills_its_uplink_misses_nothing() {
+    for length in [10_000, 500_000] {
+        let mut feed = Feed::with_upload(length);
+        feed.stream(10, 12_000);
+        assert_eq!(feed.named().1, 0);
+        feed.stream(10, 8000);
+        assert!(feed.delay(|_| true) <= millis(500));
+    }
+}
+
+#[test]
+fn an_upload_does_not_excuse_a_subscriber_that_is_cut_off() {
+    let mut feed = Feed::with_upload(10_000);
+    feed.stream(10, 4000);
+    assert_eq!(feed.named(), (1, 0));
+    feed.cut_off(1, 10, 2500);
+    assert_eq!(feed.named().1, 1);
+}
+
+#[test]
+fn an_upload_excuses_a_subscriber_for_two_minutes() {
+    let mut feed = Feed::with_upload(500_000);
+    let downlink = Some(Bottleneck { rate: 24e3, queue: millis(1000) });
+    feed.testbed.impair(0, Impairment { downlink, ..Impairment::default() });
+    feed.stream(1, 1000);
+    let wait = feed.until(|it| it.named().1 == 1);
+    assert!((120..135).contains(&wait.as_secs()), "{wait:?}");
+}
+
+#[test]
+fn an_upload_delays_a_new_subscription_only_for_the_stall_timeout() {
+    let mut feed = Feed::with_upload(500_000);
+    feed.stream(10, 1000);
+    let id = feed.testbed.call(0, |node, now| node.subscribe(now, "b")).expect("it is valid");
+    let wait = feed.until(|it| it.testbed.endpoint(0).is_established(id));
+    assert!((millis(3000)..=millis(5500)).contains(&wait), "{wait:?}");
 }
 
 #[test]

@@ -30,7 +30,7 @@
 //!
 //! - **The transport retransmits** and preserves order, but may give up. This layer detects the
 //!   resulting losses. It is also correct on an unreliable transport, but then reports more gaps or
-//!   resends more.
+//!   resends more. On a slow link, the transport's [progress](Request::Progress) postpones line 15.
 //! - **Batches and relays.** The `Endpoint` tells this layer which members support batching and
 //!   relaying. For such a member, the publisher batches messages and keeps their payloads for
 //!   resending. Heavy traffic reaches it through a tree of subscribers. Other members get each

@@ -147,6 +147,8 @@ struct Path {
     deadline: Option<Duration>,
     used_at: Duration,
     acknowledged_at: Option<Duration>,
+    /// When the latest fragment of a bulk frame arrived.
+    bulk_arrived_at: Option<Duration>,
 }
 
 impl Paths {
@@ -167,6 +169,12 @@ impl Paths {
     /// Whether frames wait on the path to a peer that answers.
     pub(crate) fn is_draining(&self, peer: SocketPeer) -> bool {
         self.sender(peer).is_some_and(|it| it.bulk.bytes() > 0 && !it.is_stalled())
+    }
+
+    /// Whether bulk data has arrived after `since` from a peer that answers.
+    pub(crate) fn is_receiving(&self, peer: SocketPeer, since: Duration) -> bool {
+        let path = self.table.get(&peer);
+        path.is_some_and(|it| it.bulk_arrived_at > Some(since) && !it.sender.is_stalled())
     }
 
     /// Whether the writer of paced frames must wait for a backlogged path. Stalled paths are
@@ -358,7 +366,11 @@ impl Paths {
         let all = self.reassembling + self.reassembling_in_lanes;
         let path = self.table.get_mut(&from)?;
         let (incoming, total) = match lane {
-            None => (&mut path.incoming, &mut self.reassembling),
+            None => {
+                // The fragment's packet has just set `used_at`.
+                path.bulk_arrived_at = Some(path.used_at);
+                (&mut path.incoming, &mut self.reassembling)
+            }
             Some(it) => {
                 (path.incoming_in_lanes.entry(it).or_default(), &mut self.reassembling_in_lanes)
             }
@@ -531,6 +543,7 @@ impl Paths {
                     deadline: None,
                     used_at: now,
                     acknowledged_at: None,
+                    bulk_arrived_at: None,
                 })
             }),
         };

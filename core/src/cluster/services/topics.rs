@@ -27,6 +27,7 @@
 mod batching;
 mod draining;
 mod pacing;
+mod slow_links;
 
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,7 @@ use bytes::Bytes;
 
 use self::batching::{Batches, Candidate, OpenBatch};
 use self::draining::Draining;
+use self::slow_links::SlowLinks;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_joined, check_listed, check_usable};
@@ -87,6 +89,7 @@ pub(crate) struct TopicsService {
     /// once the loss has been reported to the subscriptions.
     refused: BTreeSet<SocketPeer>,
     draining: Draining,
+    slow_links: SlowLinks,
     /// The subscribers that were lagging when the node left.
     pub(super) unflushed: Vec<Member>,
 }
@@ -107,6 +110,7 @@ impl TopicsService {
             bottlenecks,
             refused: BTreeSet::new(),
             draining: Draining::default(),
+            slow_links: SlowLinks::default(),
             unflushed,
         }
     }
@@ -560,12 +564,7 @@ impl Service for TopicsService {
         self.end_due_batches(cx);
         if self.protocol.host.deadline().is_some_and(|at| at <= cx.now) {
             self.end_batches(cx, |_| true);
-            // On a slow link, the request for an acknowledgement waits behind the queued
-            // publications, so a healthy subscriber can appear stalled. Report progress for the
-            // subscriber as long as the transport is still delivering data to it.
-            for peer in Vec::from_iter(
-                self.machine().lagging().filter(|it| cx.transport.paths.is_draining(*it)),
-            ) {
+            for peer in self.slow_links.review(cx, &self.protocol.machine) {
                 self.request(cx, Request::Progress(peer));
             }
             self.protocol.fire_timers(cx);

@@ -125,8 +125,8 @@ impl Link {
         self.is_stalled || self.silence > 1
     }
 
-    /// Notes that the transport is still delivering to the member. This postpones the next resend,
-    /// since the previous one may still be in flight.
+    /// Notes that the transport is still delivering to or from the member. This postpones the next
+    /// resend, since the previous one may still be in flight.
     pub(super) fn on_progress(&mut self) {
         self.silence = 0;
         self.resending = if self.resending > 0 { 2 } else { 0 };

@@ -134,7 +134,8 @@ pub enum Request<P> {
     /// Requests all outstanding acknowledgements now. Batches that relays have not delivered in
     /// time are sent directly.
     Flush,
-    /// The transport is still delivering earlier messages to this member, so it is not silent.
+    /// The transport is still delivering earlier messages to or from this member, so it is not
+    /// silent.
     Progress(P),
     /// Drops all that is known of a former member.
     Forget(P),

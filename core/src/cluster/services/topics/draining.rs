@@ -9,7 +9,7 @@ use crate::protocols::topics::Topics;
 
 /// Draining stops after this long without progress. A message of the maximum size, 1 MiB, takes
 /// about 120 s at 70 kbit/s.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long before a hard deadline the node stops waiting for slow readers, and sends all that it
 /// has queued for them. By default that is up to 8 MiB per member, which takes this long at 34
