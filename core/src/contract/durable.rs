@@ -15,14 +15,17 @@ use crate::{Peer, Protocol};
 pub trait Durable<P: Peer>: Protocol<P> {
     /// The state that survives a restart. The whole value is written after each change. By default,
     /// its postcard encoding is limited to 1 MiB.
-    ///
-    /// The node detects a change with `==`, so equality must cover all that has to survive.
     type Stored: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
     /// The version of [`Stored`](Self::Stored), independent of the version of the messages. Raise
     /// it whenever the type changes, since the encoding has no field names. A node refuses to start
     /// with a state of a later format.
     const FORMAT: u32 = 1;
+
+    /// Whether `==` on [`Stored`](Self::Stored) compares everything that is encoded, as it does if
+    /// all contained types derive `PartialEq`. The node then need not encode a state to see that it
+    /// is unchanged. **If this is set, a change that `==` overlooks is not stored.**
+    const HAS_EXACT_EQ: bool = false;
 
     /// The part of this state that must survive.
     fn stored(&self) -> Self::Stored;

@@ -3,6 +3,7 @@
 mod agent;
 mod application;
 mod checking;
+mod equality;
 #[path = "../../command/operation/tls/pki.rs"]
 #[expect(dead_code, reason = "the tests of the command need more of it")]
 mod pki;

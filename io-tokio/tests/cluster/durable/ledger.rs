@@ -93,6 +93,7 @@ impl<const FORMAT: u32> Callable<SocketPeer> for Ledger<FORMAT> {
 impl<const FORMAT: u32> Durable<SocketPeer> for Ledger<FORMAT> {
     type Stored = (u64, Padding);
     const FORMAT: u32 = FORMAT;
+    const HAS_EXACT_EQ: bool = true;
 
     fn stored(&self) -> Self::Stored {
         (self.total, self.padding.clone())

@@ -16,7 +16,7 @@ use postcard::ser_flavors::Size;
 use super::calls::Calls;
 use super::observer::{Observation, Observer, report};
 use super::queue::ByteQueue;
-use super::record::{Codec, Update, Verified};
+use super::record::{Codec, Comparison, Update, Verified};
 use super::{ProtocolError, RecoveryError};
 use crate::cluster::config::TICK;
 use crate::driver::{Host, Input, Recordable, Work};
@@ -59,12 +59,11 @@ pub(super) trait Instance: Recordable + Any + Send + Sync {
     /// that call. Any other notice is queued for the application. Returns whether a notice was
     /// queued.
     fn release(&mut self, notices: usize, calls: &mut Calls) -> bool;
-    /// Encodes the protocol's state as a record. `None` if the state is the same as at the previous
-    /// call.
+    /// Compares the protocol's state with its state at the previous call, whose record is `former`.
     ///
     /// The first call always returns a record, even after `recover`. The recovered record may have
     /// come from the page cache, and never been flushed.
-    fn update(&mut self) -> Update;
+    fn update(&mut self, former: &[u8]) -> Update;
     fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError>;
     fn is_durable(&self) -> bool;
     fn has_codec(&self) -> bool;
@@ -190,10 +189,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
         is_notified
     }
 
-    fn update(&mut self) -> Update {
-        self.codec
-            .as_ref()
-            .map_or(Ok(None), |codec| (codec.update)(&self.machine, &mut self.verified))
+    fn update(&mut self, former: &[u8]) -> Update {
+        let Some(codec) = &self.codec else { return Ok(Comparison::Equal) };
+        (codec.update)(&self.machine, &mut self.verified, former)
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError> {

@@ -14,8 +14,25 @@ use crate::cluster::Config;
 use crate::contract::durable::assert_durable;
 use crate::{Durable, Encoded, Peer};
 
-/// The new record, `None` if the state is unchanged, or the reason why it cannot be stored.
-pub(super) type Update = Result<Option<Vec<u8>>, String>;
+/// How the state has changed, or the reason why it cannot be stored.
+pub(super) type Update = Result<Comparison, String>;
+
+/// The result of comparing a protocol's state with its latest record.
+#[derive(PartialEq, Debug)]
+pub(super) enum Comparison {
+    /// The state is unchanged, and `==` was enough to show that.
+    Equal,
+    /// The state is unchanged, and had to be encoded to show that.
+    SameRecord,
+    /// The state has changed, and this is its new record.
+    Changed(Vec<u8>),
+}
+
+impl Comparison {
+    pub(super) fn into_record(self) -> Option<Vec<u8>> {
+        if let Self::Changed(record) = self { Some(record) } else { None }
+    }
+}
 
 /// The latest [`Durable::Stored`] value that was encoded and read back, if there is one.
 #[derive(Default)]
@@ -35,7 +52,7 @@ impl Verified {
 /// The functions that store and recover a protocol, for generic code without a [`Durable`] bound.
 #[derive(Debug)]
 pub struct Codec<X> {
-    pub(super) update: fn(&X, &mut Verified) -> Update,
+    pub(super) update: fn(&X, &mut Verified, &[u8]) -> Update,
     pub(super) recover: fn(&mut X, &[u8]) -> Result<(), RecoveryError>,
 }
 
@@ -55,7 +72,8 @@ impl<X> Codec<X> {
     /// # Errors
     /// The reason why a node with the default settings could not store or recover this state.
     pub fn transfer(&self, from: &X, to: &mut X) -> Result<(), String> {
-        let record = (self.update)(from, &mut Verified::default())?.unwrap_or_default();
+        let comparison = (self.update)(from, &mut Verified::default(), &[])?;
+        let record = comparison.into_record().unwrap_or_default();
         check_size(record.len() as u64, Config::default().max_protocol_state)?;
         (self.recover)(to, &record).map_err(|why| format!("it {why}"))
     }
@@ -78,26 +96,30 @@ pub(super) fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
     Ok(())
 }
 
-fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified) -> Update {
+/// Compares the state of `machine` with the `verified` state, whose record is `former`.
+fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified, former: &[u8]) -> Update {
     // Avoid `stored()` if possible: cloning a collection takes much longer than comparing it.
     if verified.is_whole_machine && verified.equals(machine) {
-        return Ok(None);
+        return Ok(Comparison::Equal);
     }
     let state = machine.stored();
-    // Compare the states, not their encodings. If serde skips a field, a change to that field
-    // leaves the encoding unchanged, and the check below would never report the loss.
-    if verified.equals(&state) {
+    let is_equal = verified.equals(&state);
+    if is_equal && X::HAS_EXACT_EQ {
         verified.is_whole_machine = verified.equals(machine);
-        return Ok(None);
+        return Ok(Comparison::Equal);
     }
     let record = postcard::to_allocvec(&(X::FORMAT, &state))
         .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))?;
-    if decode::<P, X>(&record).as_ref() != Ok(&state) {
+    // Both comparisons are needed. `==` may ignore a stored field. The record lacks the fields that
+    // serde skips, and a change to such a field must be reported as lost.
+    if is_equal && record == former {
+        Ok(Comparison::SameRecord)
+    } else if decode::<P, X>(&record).as_ref() != Ok(&state) {
         // Without this round trip, a lossy encoding would show only after a restart.
         Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
     } else {
         *verified = Verified { state: Some(Box::new(state)), is_whole_machine: false };
-        Ok(Some(record))
+        Ok(Comparison::Changed(record))
     }
 }
 
@@ -132,14 +154,14 @@ mod tests {
 
     /// Stores a number that is `lead` ahead of the next ticket.
     #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-    struct Tickets {
+    struct Tickets<const IS_EXACT: bool> {
         next: u8,
         lead: u8,
         #[serde(skip)]
         skipped: bool,
     }
 
-    impl Protocol<SocketPeer> for Tickets {
+    impl<const IS_EXACT: bool> Protocol<SocketPeer> for Tickets<IS_EXACT> {
         type Message = Never;
         type Timer = Never;
         type Request = Never;
@@ -149,8 +171,9 @@ mod tests {
         fn on_message(&mut self, _: &mut Context<'_, SocketPeer, Self>, _: SocketPeer, _: Never) {}
     }
 
-    impl Durable<SocketPeer> for Tickets {
+    impl<const IS_EXACT: bool> Durable<SocketPeer> for Tickets<IS_EXACT> {
         type Stored = Self;
+        const HAS_EXACT_EQ: bool = IS_EXACT;
 
         fn stored(&self) -> Self {
             CLONES.set(CLONES.get() + 1);
@@ -163,22 +186,35 @@ mod tests {
     }
 
     /// A machine that was stored, and then found unchanged.
-    fn unchanged(lead: u8) -> (Tickets, Verified) {
+    fn unchanged(lead: u8) -> (Tickets<true>, Verified) {
         let machine = Tickets { lead, ..Tickets::default() };
         let mut verified = Verified::default();
-        assert!(matches!(update(&machine, &mut verified), Ok(Some(_))));
-        assert_eq!(update(&machine, &mut verified), Ok(None));
+        assert!(matches!(update(&machine, &mut verified, &[]), Ok(Comparison::Changed(_))));
+        assert_eq!(update(&machine, &mut verified, &[]), Ok(Comparison::Equal));
         (machine, verified)
+    }
+
+    #[test]
+    fn by_default_both_the_state_and_its_record_must_be_unchanged() {
+        let mut machine = Tickets::<false>::default();
+        let mut verified = Verified::default();
+        let record = [1, 0, 0];
+        let changed = Ok(Comparison::Changed(record.into()));
+        assert_eq!(update(&machine, &mut verified, &record), changed, "the first commit");
+        assert_eq!(update(&machine, &mut verified, &record), Ok(Comparison::SameRecord));
+        assert_eq!(update(&machine, &mut verified, &[1, 7, 0]), changed);
+        machine.skipped = true;
+        assert!(update(&machine, &mut verified, &record).is_err());
     }
 
     #[test]
     fn a_machine_that_is_stored_whole_is_compared_without_a_clone() {
         let (mut machine, mut verified) = unchanged(0);
         CLONES.set(0);
-        assert_eq!(update(&machine, &mut verified), Ok(None));
+        assert_eq!(update(&machine, &mut verified, &[]), Ok(Comparison::Equal));
         assert_eq!(CLONES.get(), 0);
         machine.skipped = true;
-        assert!(update(&machine, &mut verified).is_err());
+        assert!(update(&machine, &mut verified, &[]).is_err());
     }
 
     #[test]
@@ -186,7 +222,10 @@ mod tests {
         for lead in [0, 1] {
             let (mut machine, mut verified) = unchanged(lead);
             machine.next += 1;
-            assert!(matches!(update(&machine, &mut verified), Ok(Some(_))), "lead {lead}");
+            assert!(
+                matches!(update(&machine, &mut verified, &[]), Ok(Comparison::Changed(_))),
+                "lead {lead}"
+            );
         }
     }
 }

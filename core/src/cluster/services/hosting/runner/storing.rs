@@ -9,12 +9,15 @@ use alloc::vec::Vec;
 
 use super::Runner;
 use crate::cluster::context::Cx;
-use crate::cluster::hosting::record::check_size;
+use crate::cluster::hosting::record::{Comparison, check_size};
 use crate::cluster::hosting::{Problem, ProtocolError};
 
-/// The quota charge for an unchanged state is divided by this number. Such a state is only compared
-/// with the previous state, which is cheaper than encoding and verifying it.
+/// The quota charge for an unchanged state is divided by this number if the state was only compared
+/// with `==`.
 const COMPARISON_DISCOUNT: usize = 16;
+
+/// The divisor for an unchanged state that was also encoded. A changed state is decoded as well.
+const ENCODING_DISCOUNT: usize = 2;
 
 impl Runner {
     /// The number of steps that a durable protocol has taken.
@@ -54,11 +57,16 @@ impl Runner {
         barrier.cover(self.instance.held().notices);
         // The first commit is part of the start, and is not charged to the quota.
         let length = former.filter(|_| barrier.stored > 0).map_or(0, <[u8]>::len);
-        let update = self.catching(cx, |it, _| it.instance.update())?;
-        let charged = if update == Ok(None) { length / COMPARISON_DISCOUNT } else { length };
+        let update = self.catching(cx, |it, _| it.instance.update(former.unwrap_or_default()))?;
+        let charged = match update {
+            Ok(Comparison::Equal) => length / COMPARISON_DISCOUNT,
+            Ok(Comparison::SameRecord) => length / ENCODING_DISCOUNT,
+            _ => length,
+        };
         self.mailbox.quota.charge_bytes(cx.now, charged);
-        let checked =
-            update.and_then(|record| record.map(|it| self.admit_record(cx, it)).transpose());
+        let checked = update
+            .map(Comparison::into_record)
+            .and_then(|record| record.map(|it| self.admit_record(cx, it)).transpose());
         checked.unwrap_or_else(|why| {
             self.mailbox.warn(cx, Problem::Unstorable(why.clone()));
             self.fail(ProtocolError::Unstorable(why));
