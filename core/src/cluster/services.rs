@@ -87,6 +87,9 @@ pub struct Unflushed {
     pub publications: Vec<Member>,
     /// The shards that no other member is known to have taken over, keyed by [placement] name.
     pub shards: BTreeMap<String, Vec<Shard>>,
+    /// The subset of `shards` that the application has not successfully stopped as their
+    /// [last holder](placement::Job::is_last_holder). A placement without such shards has no entry.
+    pub unstored_shards: BTreeMap<String, Vec<Shard>>,
 }
 
 pub(super) struct Services {
@@ -164,7 +167,9 @@ impl Services {
     pub(super) fn unflushed(&self) -> Option<Unflushed> {
         let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
         let shards = self.placements.unflushed.clone();
-        Some(Unflushed { writes, publications, shards }).filter(|it| *it != Unflushed::default())
+        let unstored_shards = self.placements.unstored.clone();
+        Some(Unflushed { writes, publications, shards, unstored_shards })
+            .filter(|it| *it != Unflushed::default())
     }
 
     /// Handles a frame that exceeded the memory limit. The map and topics are told; the other

@@ -256,6 +256,9 @@ impl Endpoint {
     /// Leaves the cluster gracefully. The node first waits for its messages to be acknowledged, and
     /// hands its shards over to other members. It waits for at most `timeout`.
     ///
+    /// The shards that remain for the last fifth of `timeout`, or the last 5 s if that is shorter,
+    /// are stopped as by their [last holder](crate::cluster::placement::Job::is_last_holder).
+    ///
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
@@ -264,6 +267,7 @@ impl Endpoint {
         let deadline = if is_late { departure } else { now };
         self.services.topics.stop_draining_at(deadline, departure);
         self.services.placements.stop_draining_at(deadline);
+        self.services.placements.schedule_last_stops(departure, timeout);
         self.drain_and_leave(now, timeout);
     }
 

@@ -107,9 +107,13 @@ pub(crate) struct Placements {
     last_job_id: u64,
     /// When a leaving node stops waiting for its shards, even if they are still moving.
     firm_deadline: Option<Duration>,
+    /// When to stop the remaining shards, so that they can be stored before a firm deadline.
+    last_stops_at: Option<Duration>,
     is_closed: bool,
     /// For each placement, the shards that no other member had taken when this node left.
     pub(super) unflushed: BTreeMap<String, Vec<Shard>>,
+    /// The subset of `unflushed` that the application has not stopped as their last holder.
+    pub(super) unstored: BTreeMap<String, Vec<Shard>>,
 }
 
 impl Placements {
@@ -274,6 +278,12 @@ impl Placements {
         self.firm_deadline = Some(self.firm_deadline.map_or(deadline, |it| it.min(deadline)));
     }
 
+    /// Reserves the last part of a firm `timeout`, which expires at `end`, for storing shards.
+    pub(crate) fn schedule_last_stops(&mut self, end: Duration, timeout: Duration) {
+        let start = end - departure::time_to_store(timeout);
+        self.last_stops_at = Some(self.last_stops_at.map_or(start, |it| it.min(start)));
+    }
+
     /// Marks all tables as stale, since the member list may have changed.
     pub(crate) fn invalidate(&mut self) {
         self.revision += 1;
@@ -329,7 +339,7 @@ impl Placements {
             if server.is_stale {
                 server.follow(cx, queries, self.directory.get(cx.view, name));
             }
-            if cx.lifecycle.machine.leaving.may_end() {
+            if cx.lifecycle.machine.leaving.may_end() || server.departure.is_deadline_near {
                 server.advance_departure(cx);
             }
             while let Some((shard, task)) = server.next_task(cx, queries) {
@@ -371,10 +381,14 @@ impl Placements {
 impl Service for Placements {
     fn deadline(&self, view: &NodeView) -> Option<Duration> {
         let servers = self.servers.values().filter_map(|it| it.deadline(view.now));
-        servers.chain(self.calling.deadline()).min().filter(|_| !self.is_closed)
+        let own = self.calling.deadline().into_iter().chain(self.last_stops_at);
+        servers.chain(own).min().filter(|_| !self.is_closed)
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        if self.last_stops_at.take_if(|at| *at <= cx.now).is_some() {
+            self.servers.values_mut().for_each(|it| it.departure.is_deadline_near = true);
+        }
         self.servers.values_mut().filter(|_| !self.is_closed).for_each(|it| it.on_timeout(cx));
     }
 
@@ -418,6 +432,11 @@ impl Service for Placements {
         (self.jobs, self.unfinished) = Default::default();
         for (name, server) in self.servers.iter().filter(|_| after_flush) {
             let shards = server.remaining();
+            let unstored =
+                Vec::from_iter(shards.iter().copied().filter(|it| !server.is_stored(*it)));
+            if !unstored.is_empty() {
+                self.unstored.insert(name.clone(), unstored);
+            }
             if !shards.is_empty() {
                 warn(cx, name, Problem::Abandoned(shards.len()));
                 self.unflushed.insert(name.clone(), shards);

@@ -36,6 +36,9 @@ pub trait ShardState: Send + 'static {
     /// Runs in place of [`stop`](Self::stop) if the node leaves and no member takes the shard. The state is lost unless
     /// this method stores it. Return the state as `stop` does, since a member may still take the shard afterwards. The
     /// default calls `stop`.
+    ///
+    /// If this node is cut off, a new holder may already have stored a later state. So the store
+    /// should compare versions, or merge the states.
     fn stop_as_last_holder(&mut self) -> impl Future<Output = Result<Bytes, HandlerError>> + Send {
         self.stop()
     }

@@ -1,5 +1,7 @@
 //! Shards survive a departure, even if it is slow or a link is cut.
 
+mod storing;
+
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
@@ -18,7 +20,10 @@ const fn millis(count: u64) -> Duration {
 #[derive(Clone, Default)]
 struct App {
     state: Bytes,
+    starting: Duration,
     stopping: Duration,
+    fails_to_start: bool,
+    fails_to_stop: bool,
     tick_interval: Option<Duration>,
     record: Arc<Mutex<Record>>,
 }
@@ -54,7 +59,13 @@ impl App {
             record.created += u32::from(state.as_ref() != Some(&app.state));
             let gap = record.stopped_at.remove(&shard).map(|at| at.elapsed());
             record.longest_gap = record.longest_gap.max(gap.unwrap_or_default());
-            std::future::ready(Ok(State { shard, app: app.clone(), node: weak.clone() }))
+            let state = State { shard, app: app.clone(), node: weak.clone() };
+            async move {
+                if !state.app.starting.is_zero() {
+                    sleep(state.app.starting).await;
+                }
+                if state.app.fails_to_start { Err("no start".into()) } else { Ok(state) }
+            }
         })?)
     }
 
@@ -95,7 +106,7 @@ impl ShardState for State {
     async fn stop(&mut self) -> Handled<Bytes> {
         self.app.record().stopped_at.insert(self.shard, Instant::now());
         sleep(self.app.stopping).await;
-        Ok(self.app.state.clone())
+        if self.app.fails_to_stop { Err("no stop".into()) } else { Ok(self.app.state.clone()) }
     }
 
     async fn merge(&mut self, _: Bytes) -> Handled<()> {

@@ -88,14 +88,20 @@ enum Running {
     StartEmpty,
     TakeState,
     Call(RequestId),
-    Stop,
+    Stop { is_last_holder: bool },
 }
 
 /// What the placement's `Server` has to do after a job has finished.
 pub(super) enum Outcome {
-    Done,
+    Started,
+    /// The shard has merged a state, or has stopped and must restart to merge one.
+    Merging,
     Answer(RequestId, Result<Bytes, String>),
-    Released(Bytes),
+    /// The shard no longer runs. It `is_stored` if the application stopped it as its last holder.
+    Released {
+        state: Bytes,
+        is_stored: bool,
+    },
     Failed(String),
 }
 
@@ -146,14 +152,15 @@ impl Mailbox {
         if self.takes_calls() { VecDeque::new() } else { mem::take(&mut self.calls) }
     }
 
-    pub(super) fn next_task(&mut self, now: Duration) -> Option<Task> {
+    /// Begins the next job. The shard `is_moving` if another member waits for it to stop.
+    pub(super) fn next_task(&mut self, now: Duration, is_moving: bool) -> Option<Task> {
         let (running, task) = match self.states.front().cloned() {
             _ if self.running.is_some() => return None,
             _ if self.is_paused => self.next_call(now)?,
             Some(state) if self.is_started => (Running::TakeState, Task::Merge(state)),
             Some(state) => (Running::TakeState, Task::Start(Some(state))),
             None if !self.is_started => (Running::StartEmpty, Task::Start(None)),
-            None if self.is_released => (Running::Stop, Task::Stop),
+            None if self.is_released => (Running::Stop { is_last_holder: !is_moving }, Task::Stop),
             None => self.next_call(now)?,
         };
         self.running = Some(running);
@@ -169,23 +176,25 @@ impl Mailbox {
     pub(super) fn finish(&mut self, result: Result<Bytes, String>) -> Outcome {
         match (self.running.take().expect("it has a job"), result) {
             (Running::Call(id), result) => Outcome::Answer(id, result),
-            (Running::Stop, Ok(state)) if self.states.is_empty() => Outcome::Released(state),
+            (Running::Stop { is_last_holder }, Ok(state)) if self.states.is_empty() => {
+                Outcome::Released { state, is_stored: is_last_holder }
+            }
             // While the shard was stopping, another member's state for the same shard has arrived.
             // Restart the shard, so that the application can merge the two states.
-            (Running::Stop, Ok(state)) => {
+            (Running::Stop { .. }, Ok(state)) => {
                 self.states.push_front(state);
                 self.is_started = false;
-                Outcome::Done
+                Outcome::Merging
             }
             (running, Ok(_)) => {
                 self.states.pop_front_if(|_| matches!(running, Running::TakeState));
-                self.is_started = true;
-                Outcome::Done
+                let was_started = mem::replace(&mut self.is_started, true);
+                if was_started { Outcome::Merging } else { Outcome::Started }
             }
             // The state cannot be loaded here, and the shard has to move anyway. Pass the state on
             // unchanged: the next holder may be able to read it.
             (_, Err(_)) if self.is_released && !self.is_started && self.states.len() == 1 => {
-                Outcome::Released(mem::take(&mut self.states[0]))
+                Outcome::Released { state: mem::take(&mut self.states[0]), is_stored: false }
             }
             (_, Err(text)) => {
                 self.is_paused = true;

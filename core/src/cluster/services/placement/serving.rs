@@ -18,7 +18,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::departure::Departure;
+use super::departure::{Departure, Milestone};
 use super::directory::Participants;
 use super::jobs::{Mailbox, Outcome, Queued};
 use super::silence::Silence;
@@ -73,6 +73,9 @@ pub(super) struct Server {
     is_last_holder: bool,
     /// The states of the shards that this node has stopped as their last holder.
     stopped: BTreeMap<Shard, Bytes>,
+    /// The shards that the application has stopped as their last holder, and that have had no call
+    /// or other state since.
+    stored: BTreeSet<Shard>,
     mailboxes: BTreeMap<Shard, Mailbox>,
     /// The shards that may have a job now.
     touched: BTreeSet<Shard>,
@@ -102,6 +105,7 @@ impl Server {
             departure: Departure::default(),
             is_last_holder: false,
             stopped: BTreeMap::new(),
+            stored: BTreeSet::new(),
             mailboxes: BTreeMap::new(),
             touched: BTreeSet::new(),
             paused: Vec::new(),
@@ -243,6 +247,9 @@ impl Server {
 
     fn on_notice(&mut self, cx: &mut Cx<'_>, notice: Notice<SocketPeer>) {
         use Origin::{Empty, Kept, Received, Returned};
+        if let Notice::Start(shard, Empty | Received(_)) | Notice::Merge(shard, _) = &notice {
+            self.stored.remove(shard);
+        }
         match notice {
             Notice::Start(shard, Empty) => _ = self.touch(shard),
             Notice::Start(shard, Received(state) | Kept(state) | Returned(state))
@@ -250,9 +257,13 @@ impl Server {
                 self.is_stale |= self.survey.take().is_some();
                 self.holders.remove(&shard);
                 self.touch(shard).states.push_back(state);
-                if self.is_last_holder {
+                if self.is_last_holder || self.is_moving(shard) {
                     self.touch(shard).release();
                 }
+            }
+            // `next_task` sends the state of a stopped shard. A restart would delay the handover.
+            Notice::Release(shard) if self.stopped.contains_key(&shard) => {
+                _ = self.touched.insert(shard)
             }
             Notice::Release(shard) => self.touch(shard).release(),
             Notice::TooLarge { shard, bytes } => {
@@ -287,8 +298,7 @@ impl Server {
         self.touched.insert(shard);
         let mailbox = self.mailboxes.entry(shard).or_default();
         // This node may have stopped the shard as its last holder. The shard then restarts from the
-        // saved state. This happens if another member can take it after all, or sends a state to
-        // merge.
+        // saved state. This happens if another member sends a state to merge.
         mailbox.states.extend(self.stopped.remove(&shard));
         mailbox
     }
@@ -333,8 +343,17 @@ impl Server {
     ) -> Option<(Shard, Task)> {
         loop {
             let shard = self.touched.pop_first()?;
+            let is_moving = self.is_moving(shard);
+            if is_moving && let Some(state) = self.stopped.remove(&shard) {
+                self.request(cx, Request::Released(shard, state));
+                continue;
+            }
             let Some(mailbox) = self.mailboxes.get_mut(&shard) else { continue };
-            let (refused, task) = (mailbox.take_refused(), mailbox.next_task(cx.now));
+            let refused = mailbox.take_refused();
+            let task = mailbox.next_task(cx.now, is_moving);
+            if let Some(Task::Call(_)) = task {
+                self.stored.remove(&shard);
+            }
             for Queued { id, .. } in refused {
                 queries.answer(cx, id, Err(self.redirect(cx, shard)));
             }
@@ -352,13 +371,19 @@ impl Server {
         result: Result<Bytes, String>,
     ) {
         match self.touch(shard).finish(result) {
-            Outcome::Done => {}
+            Outcome::Started if self.is_last_holder => {
+                self.departure.on_milestone(cx, shard, Milestone::StartedAtLastHolder)
+            }
+            Outcome::Started => self.departure.on_milestone(cx, shard, Milestone::Started),
+            Outcome::Merging => self.departure.on_merging(cx.now, shard),
             Outcome::Answer(id, result) => {
                 queries.answer(cx, id, result.map_err(|it| wire::failed(&it)))
             }
-            Outcome::Released(state) => {
+            Outcome::Released { state, is_stored } => {
                 self.mailboxes.remove(&shard);
+                self.stored.extend(is_stored.then_some(shard));
                 if self.is_moving(shard) {
+                    self.departure.on_milestone(cx, shard, Milestone::StoppedToMove);
                     self.request(cx, Request::Released(shard, state));
                 } else {
                     self.stopped.insert(shard, state);
@@ -390,15 +415,20 @@ impl Server {
         self.machine.is_releasing(shard)
     }
 
+    pub(super) fn is_stored(&self, shard: Shard) -> bool {
+        self.stored.contains(&shard)
+    }
+
     pub(super) fn runs_shards(&self) -> bool {
         !self.mailboxes.is_empty()
     }
 
-    /// Stops the shards of a leaving node once it turns out that nobody takes them.
+    /// Stops the shards of a leaving node once it turns out that nobody takes them in time.
     pub(super) fn advance_departure(&mut self, cx: &Cx<'_>) {
         self.departure.detect_stall(cx.lifecycle);
         let is_stuck = !self.has_taker
             || self.departure.has_stalled()
+            || self.departure.is_deadline_near
             || matches!(self.drained(), Err(PlacementError::TooLarge(_)));
         if !mem::replace(&mut self.is_last_holder, is_stuck) && is_stuck {
             for (shard, mailbox) in self.mailboxes.iter_mut().filter(|(_, it)| !it.is_released()) {
