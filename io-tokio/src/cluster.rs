@@ -257,7 +257,7 @@ impl Cluster {
     /// # Errors
     /// The reason why it is not ready.
     pub fn readiness(&self) -> Result<(), NotReady> {
-        self.shared.lock().endpoint.readiness()
+        self.shared.lock_current().endpoint.readiness()
     }
 
     /// Waits until the node is [ready](Self::readiness).
@@ -271,6 +271,7 @@ impl Cluster {
                 Ok(()) | Err(NotReady::Closed | NotReady::Mismatch(..) | NotReady::ProtocolStopped)
             )
         };
+        self.shared.detect_pause(&mut self.shared.lock());
         self.shared.wait(|state, _| Some(state.endpoint.readiness()).filter(is_final)).await
     }
 
@@ -283,12 +284,13 @@ impl Cluster {
     /// # Errors
     /// The reason why the node's answers may be stale.
     pub fn freshness(&self) -> Result<(), Stale> {
-        self.shared.lock().endpoint.freshness()
+        self.shared.lock_current().endpoint.freshness()
     }
 
     /// Waits until the [freshness](Self::freshness) differs from `known`, and returns it. Returns `None` once the node
     /// has stopped.
     pub async fn freshness_changed(&self, known: Result<(), Stale>) -> Option<Result<(), Stale>> {
+        self.shared.detect_pause(&mut self.shared.lock());
         let changed = self.shared.wait(|state, _| match state.endpoint.freshness() {
             _ if state.is_closed() => Some(None),
             freshness => (freshness != known).then_some(Some(freshness)),

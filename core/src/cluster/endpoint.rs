@@ -283,9 +283,24 @@ impl Endpoint {
     /// start time) plus the elapsed monotonic time. The monotonic clock may stop while the host is
     /// suspended. The node would then not notice the suspension, and would report no
     /// [pause](super::Uncertainty::Resumed) or [separation](super::Warning::Separation).
+    ///
+    /// After a pause, [`freshness`](Self::freshness) and [`readiness`](Self::readiness) are right
+    /// only once the node has been given the time, by this call or any other.
     pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
         self.view.advance(now);
         self.view.set_system_time(since_1970);
+    }
+
+    /// Sets the clocks only if they reveal a pause. Frequent calls of `set_system_time` would divide
+    /// a pause of the event loop into steps too short to notice. Shared with the tokio adapter; not
+    /// part of the public API.
+    #[doc(hidden)]
+    pub fn detect_pause(&mut self, now: Duration, since_1970: Duration) {
+        if !self.is_closed() && self.view.reveals_pause(now, since_1970) {
+            self.set_system_time(now, since_1970);
+            let freshness = self.map_freshness();
+            self.services.map.watches.set_freshness(freshness);
+        }
     }
 
     /// The identity of this node.

@@ -121,6 +121,7 @@ impl Lifecycle {
         if view.list().is_some() && self.machine.joining.is_done() {
             self.outdated.on_pause(view, pause);
         }
+        self.connectivity.on_resumed(view.now, pause);
         self.request(view, transport, Request::Resume);
     }
 

@@ -201,6 +201,12 @@ impl NodeView {
         }
     }
 
+    /// Whether setting the clocks to these times would record a pause.
+    pub(super) fn reveals_pause(&self, now: Duration, system_time: Duration) -> bool {
+        let step = now.saturating_sub(self.now).max(system_time.saturating_sub(self.system_time));
+        step >= self.long_pause
+    }
+
     /// Sets the system time, and records a long forward jump as a pause. The monotonic clock cannot
     /// be used for this, because it may stop while the host is suspended.
     pub(super) fn set_system_time(&mut self, time: Duration) {

@@ -154,7 +154,7 @@ impl Map {
     /// # Errors
     /// The reason why keys may be missing or outdated.
     pub fn freshness(&self) -> Result<(), Stale> {
-        self.cluster.shared.lock().endpoint.map_freshness()
+        self.cluster.shared.lock_current().endpoint.map_freshness()
     }
 
     /// The state of the local replica.

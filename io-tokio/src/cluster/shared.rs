@@ -177,6 +177,20 @@ impl Shared {
         state.endpoint.set_system_time(now, self.network.system_time(self.local_address));
     }
 
+    /// Lets the endpoint notice that the process has just resumed. The application may run before
+    /// the node's task does.
+    pub(super) fn detect_pause(&self, state: &mut State) {
+        let system_time = self.network.system_time(self.local_address);
+        state.endpoint.detect_pause(self.start.elapsed(), system_time);
+    }
+
+    /// Locks the state for a read whose result a pause would change.
+    pub(super) fn lock_current(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock();
+        self.detect_pause(&mut state);
+        state
+    }
+
     /// Spawns a task of the node. On an in-memory network, the task pauses and crashes with the node.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         match self.process.clone() {

@@ -4,6 +4,7 @@ mod disks;
 mod links;
 mod processes;
 mod random;
+mod resuming;
 
 use std::time::Duration;
 

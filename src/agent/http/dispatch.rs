@@ -172,6 +172,7 @@ async fn ready(service: &Service) -> Response {
         // The reasons are kept generic, because health probes are not authenticated.
         (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
         (Err(NotReady::Founding), _) => MAY_BE_FOUND,
+        (Err(NotReady::Paused), _) => "the node was paused",
         (Err(NotReady::StoreFailed), _) => "the state of the protocols cannot be stored",
         (Err(NotReady::ProtocolStopped), _) => "a required protocol has stopped",
         (Err(NotReady::InvalidCertificate), _) => {

@@ -229,7 +229,7 @@ impl Endpoint {
     /// # Errors
     /// The reason why it is not ready.
     pub fn readiness(&self) -> Result<(), NotReady> {
-        self.lifecycle_view().readiness()?;
+        self.lifecycle_view().reported_readiness()?;
         match self.services.broadcast.history.is_known() {
             true if self.services.hosting.storage.error().is_some() => Err(NotReady::StoreFailed),
             true if self.services.hosting.lacks_required(&self.view) => {

@@ -83,7 +83,10 @@ impl LifecycleView<'_> {
 
     /// Checks that the node has joined, reaches its cluster, and lists a live majority.
     pub(crate) fn check_contact(self) -> Result<(), Stale> {
-        self.readiness().map_err(Stale::NotReady)?;
+        self.reported_readiness().map_err(|cause| match cause {
+            NotReady::Paused => Stale::Uncertain(Uncertainty::Resumed),
+            cause => Stale::NotReady(cause),
+        })?;
         if self.view.is_overlay() {
             return Ok(());
         } else if !self.has_joined() {

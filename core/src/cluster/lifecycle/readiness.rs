@@ -93,6 +93,10 @@ pub enum NotReady {
     /// The node's own TLS certificate is revoked or has expired.
     #[error("the node's certificate is revoked or expired; replace the certificate and its key")]
     InvalidCertificate,
+    /// The process was suspended for about as long as a [silence](Self::Silence) takes, or longer,
+    /// and has not refreshed its member list yet.
+    #[error("the node was paused, and is refreshing its member list; try again in a moment")]
+    Paused,
 }
 
 /// What the node has observed of the network.
@@ -108,6 +112,10 @@ pub(crate) struct Connectivity {
     pub(crate) has_invalid_certificate: bool,
     /// When the node last had evidence that it reaches the cluster.
     heard: Duration,
+    /// When the process last resumed after a pause.
+    resumed: Duration,
+    /// How long that pause lasted.
+    pause: Duration,
     pub(crate) outage: Outage,
 }
 
@@ -129,6 +137,11 @@ impl Connectivity {
     pub(super) fn on_reply(&mut self, now: Duration) {
         self.heard = now;
         self.outage.is_unanswered = false;
+    }
+
+    pub(super) fn on_resumed(&mut self, now: Duration, pause: Duration) {
+        self.resumed = now;
+        self.pause = pause;
     }
 
     /// Notes that a member has not answered this node's probe. If no other member has replied
@@ -161,9 +174,24 @@ impl Connectivity {
 }
 
 impl LifecycleView<'_> {
+    /// The [readiness](Self::readiness) for the application, which tells a long pause from a silent
+    /// network. A short pause leaves the node ready, since busy hosts often cause one.
+    pub(crate) fn reported_readiness(self) -> Result<(), NotReady> {
+        let Self { view, connectivity, .. } = self;
+        let limit = silence_limit(view);
+        let is_recent = view.pause.is_some() || view.now - connectivity.resumed < limit;
+        let is_waking = is_recent && self.has_resumed();
+        let is_long = view.pause.unwrap_or(connectivity.pause) >= limit;
+        match self.readiness() {
+            Err(NotReady::Silence) if is_waking => Err(NotReady::Paused),
+            Ok(()) if is_waking && is_long => Err(NotReady::Paused),
+            readiness => readiness,
+        }
+    }
+
     pub(crate) fn readiness(self) -> Result<(), NotReady> {
         let Self { view, machine, connectivity } = self;
-        let silence = (view.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
+        let silence = silence_limit(view);
         if self.is_leaving() {
             Err(NotReady::Closed)
         } else if let Some(address) = connectivity.lost_address {
@@ -232,6 +260,11 @@ impl LifecycleView<'_> {
         let (seed, mismatch) = found.or_else(|| known.next().filter(|_| is_final))?;
         Some(NotReady::Mismatch(seed.address(), *mismatch))
     }
+}
+
+/// The time without replies after which a node considers itself cut off.
+fn silence_limit(view: &NodeView) -> Duration {
+    (view.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE)
 }
 
 /// Returns a mismatch if the `max_datagram` in a member's tags differs from this node's. `None` if

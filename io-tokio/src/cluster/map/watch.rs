@@ -15,23 +15,29 @@ pub struct Watch<T = Item> {
     shared: Arc<Shared>,
     id: WatchId,
     convert: fn(Item) -> T,
+    reports_freshness: bool,
 }
 
 impl<T> Watch<T> {
     pub(super) fn new(shared: &Arc<Shared>, prefix: &str, convert: fn(Item) -> T) -> Self {
-        Self { id: shared.lock().endpoint.map_watch(prefix), shared: Arc::clone(shared), convert }
+        let id = shared.lock().endpoint.map_watch(prefix);
+        Self { shared: Arc::clone(shared), id, convert, reports_freshness: false }
     }
 
     /// Makes the stream also report [freshness](super::Map::freshness). It yields [`Change::Stale`]
     /// when the node's map may be out of date, and [`Change::Fresh`] when that is no longer the
     /// case. Rely on the accumulated state only between a `Fresh` and the next `Stale`.
-    pub fn with_freshness(self) -> Self {
+    pub fn with_freshness(mut self) -> Self {
+        self.reports_freshness = true;
         self.shared.lock().endpoint.map_watch_freshness(self.id);
         self
     }
 
     fn pop(&self, waker: &Waker) -> Poll<Option<Change<T>>> {
         let mut state = self.shared.lock();
+        if self.reports_freshness {
+            self.shared.detect_pause(&mut state);
+        }
         let change = state.endpoint.poll_watch(self.id);
         if change.is_none() && !state.is_closed() {
             return state.waiters.watches.wait(self.id, waker);

@@ -141,7 +141,7 @@ impl Watches {
         self.stale.is_some()
     }
 
-    pub(super) fn set_freshness(&mut self, freshness: Result<(), Stale>) {
+    pub(crate) fn set_freshness(&mut self, freshness: Result<(), Stale>) {
         if self.stale == freshness.err() {
             return;
         }

@@ -107,3 +107,17 @@ async fn a_list_that_is_read_into_an_outage_ends_with_the_mark() -> Result<()> {
     assert!(!response.contains("rumormill-stale") && response.contains(r#"],"stale":{"#));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_runs_before_the_resumed_node_reports_the_pause() -> Result<()> {
+    let network = MemoryNetwork::new(1);
+    let [a, _b] = pair(&network).await?;
+    sleep(OUTAGE).await;
+    let server = Server::new(&a, true)?;
+    network.pause(a.address())?;
+    sleep(OUTAGE).await;
+    assert_eq!(server.document("GET /kv?limit=0", "").await?["stale"]["cause"], "paused");
+    let (status, reason) = server.call("GET /ready", "").await?;
+    assert!(status == 503 && reason.contains("paused"), "{reason}");
+    Ok(())
+}
