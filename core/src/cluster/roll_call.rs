@@ -22,6 +22,7 @@ type Machine = roll_call::RollCall<SocketPeer>;
 pub(super) struct RollCall {
     machine: Machine,
     host: Host<Machine>,
+    is_outnumbered: bool,
 }
 
 /// The timer that begins a probe interval of the member list.
@@ -38,15 +39,17 @@ pub(super) fn send_last_calls(view: &NodeView, transport: &mut Transport) {
 impl RollCall {
     pub(super) fn new(view: &NodeView, seed: u64) -> Self {
         let machine = Machine::new(Settings::beside(view.config.membership()));
-        Self { machine, host: Host::new(TICK, seed) }
+        Self { machine, host: Host::new(TICK, seed), is_outnumbered: false }
     }
 
     pub(super) fn is_calling(&self) -> bool {
         self.machine.is_calling()
     }
 
+    /// Whether most called members were silent, and no later replies have outweighed them. Merely
+    /// calling more members does not clear this, since it is no evidence of a majority.
     pub(super) fn is_outnumbered(&self) -> bool {
-        self.machine.is_outnumbered()
+        self.is_outnumbered
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -111,12 +114,14 @@ impl RollCall {
         transport: &mut Transport,
         event: Event<SocketPeer, Machine>,
     ) {
-        let Self { machine, host } = self;
+        let Self { machine, host, .. } = self;
         for (to, kind) in
             host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event))
         {
             let message = membership::Message { kind, digest: 0, records: Vec::new() };
             transport.send(view.now, &to, Frame::Machine(Message::Neighbors(List(message))));
         }
+        self.is_outnumbered |= machine.is_outnumbered();
+        self.is_outnumbered &= !machine.has_enough_replies();
     }
 }

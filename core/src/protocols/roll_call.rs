@@ -228,6 +228,11 @@ impl<P: Peer> RollCall<P> {
         self.called as usize > 2 * self.present.len() + undecided
     }
 
+    /// Whether at least half of the called members have replied. Also true without a call.
+    pub(crate) fn has_enough_replies(&self) -> bool {
+        self.called as usize <= 2 * self.present.len()
+    }
+
     /// Whether this node seems slow, because most replies were late. A mass crash would not explain
     /// that, since the survivors would reply at once.
     fn is_slow(&self) -> bool {

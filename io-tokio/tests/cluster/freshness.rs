@@ -86,6 +86,26 @@ async fn a_watch_is_stale_throughout_outages_of_many_sizes() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn no_node_of_a_large_minority_turns_fresh_again_during_the_partition() -> Result {
+    let network = MemoryNetwork::new(1);
+    let nodes = registry(&network, 30).await?;
+    let (few, most) = nodes.split_at(14);
+    network.partition(few.iter().map(Cluster::address), most.iter().map(Cluster::address));
+    let mut was_stale = [false; 14];
+    until(|| {
+        for (node, was_stale) in few.iter().zip(&mut was_stale) {
+            let is_stale = node.map().freshness().is_err();
+            assert!(is_stale || !*was_stale, "{node:?} is fresh again");
+            *was_stale = is_stale;
+        }
+        few.iter().all(|it| matches!(it.freshness(), Err(Stale::Uncertain(_))))
+    })
+    .await;
+    until(|| most.iter().all(|it| it.map().freshness().is_ok())).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_crash_of_a_minority_marks_nothing() -> Result {
     for (crashed, size) in [(1, 3), (2, 5), (3, 12)] {
         let nodes = registry(&MemoryNetwork::new(1), size).await?;
