@@ -6,6 +6,7 @@ mod directory;
 mod link;
 mod process;
 mod socket;
+mod split;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,6 +29,7 @@ pub(crate) use self::process::Process;
 use self::process::{Control, Status};
 use self::socket::Inbox;
 pub(crate) use self::socket::MemorySocket;
+use self::split::Split;
 use crate::system::lock;
 
 /// The system time at which every network begins: 1 January 2026.
@@ -76,6 +78,8 @@ struct State {
     loss: f64,
     /// How many blocks and partitions separate each source from each destination.
     blocked: BTreeMap<(SocketAddr, SocketAddr), u64>,
+    /// The random partitions of a fault test, by the node whose fault each is.
+    splits: BTreeMap<SocketAddr, Split>,
     /// The links between pairs, by source and destination.
     paths: BTreeMap<(SocketAddr, SocketAddr), Shaper>,
     names: BTreeMap<String, Vec<SocketAddr>>,
@@ -121,6 +125,7 @@ impl MemoryNetwork {
             latency: Duration::from_millis(1)..=Duration::from_millis(1),
             loss: 0.0,
             blocked: BTreeMap::new(),
+            splits: BTreeMap::new(),
             paths: BTreeMap::new(),
             names: BTreeMap::new(),
             hosts: BTreeMap::new(),
@@ -177,7 +182,9 @@ impl MemoryNetwork {
 
     /// Ends all partitions and blocks. Other faults stay.
     pub fn heal(&self) {
-        lock(&self.0).blocked.clear();
+        let mut state = lock(&self.0);
+        state.blocked.clear();
+        state.splits.clear();
     }
 
     /// Suspends a node, as `SIGSTOP` would. Its timers, commits, handlers and

@@ -1,7 +1,6 @@
 //! The random faults of a test: how each is drawn, described, injected and healed.
 
 use std::fmt;
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -16,7 +15,8 @@ use crate::net::memory::HostSettings;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub enum FaultKind {
-    /// The nodes split into two sides that cannot reach each other.
+    /// The nodes split into two sides that cannot reach each other. The test's clients are on one
+    /// of the sides.
     Partition,
     /// The datagrams from one node to one other node are dropped.
     Block,
@@ -120,10 +120,20 @@ impl Fault {
         let network = &nodes.network;
         let address = nodes.address(index);
         let healthy = network.settings(address);
-        let blocked = self.blocked_pairs(index, &nodes.addresses());
         network.configure(address, |host| self.degrade(host));
-        blocked.iter().for_each(|&(from, to)| network.block(from, to));
         match self {
+            Self::Partition { far_side } => {
+                network
+                    .begin_split(address, far_side.iter().map(|it| nodes.address(*it)).collect());
+                sleep(duration).await;
+                network.end_split(address);
+            }
+            Self::Block { to } => {
+                let to = nodes.address(*to);
+                network.block(address, to);
+                sleep(duration).await;
+                network.unblock(address, to);
+            }
             Self::Pause => {
                 network.pause(address)?;
                 sleep(duration).await;
@@ -140,7 +150,6 @@ impl Fault {
             }
             _ => sleep(duration).await,
         }
-        blocked.iter().for_each(|&(from, to)| network.unblock(from, to));
         network.configure(nodes.address(index), |host| *host = healthy);
         if let Self::Crash { .. } = self {
             nodes.start(index, Some(healed_at)).await?;
@@ -159,22 +168,6 @@ impl Fault {
             Self::FailingDisk => host.is_disk_failing = true,
             Self::Partition { .. } | Self::Block { .. } | Self::Pause => {}
         }
-    }
-
-    /// The pairs of source and destination between which the fault drops all datagrams.
-    fn blocked_pairs(
-        &self,
-        node: usize,
-        addresses: &[SocketAddr],
-    ) -> Vec<(SocketAddr, SocketAddr)> {
-        let is_blocked = |&(from, to): &(usize, usize)| match self {
-            Self::Partition { far_side } => far_side.contains(&from) != far_side.contains(&to),
-            Self::Block { to: other } => from == node && to == *other,
-            _ => false,
-        };
-        let size = addresses.len();
-        let pairs = (0..size).flat_map(|from| (0..size).map(move |to| (from, to)));
-        pairs.filter(is_blocked).map(|(from, to)| (addresses[from], addresses[to])).collect()
     }
 }
 

@@ -113,6 +113,8 @@ impl<N: Clone> Nodes<N> {
     /// Gives a crashed node a new address for its next start.
     pub(super) fn relocate(&self, index: usize) {
         lock(&self.addresses)[index] = self.new_address();
+        // Released seeds must keep their runs, in which a moved node escapes the current partitions.
+        self.network.exempt_from_splits(self.address(index));
         self.network.set_name(SEED, self.addresses());
     }
 }

@@ -145,7 +145,8 @@ impl<N: Clone + Send + 'static> TestCluster<N> {
         self.nodes.running()
     }
 
-    /// A builder for a further node that gets no random faults, such as the test's client.
+    /// A builder for a further node that gets no faults of its own, such as the test's client.
+    /// During a [partition](FaultKind::Partition), that node reaches only one side.
     pub fn builder(&self) -> ClusterBuilder {
         self.nodes.builder(self.nodes.new_address())
     }

@@ -129,6 +129,11 @@ impl Inbox {
 }
 
 impl State {
+    fn is_blocked(&self, from: SocketAddr, to: SocketAddr) -> bool {
+        self.blocked.contains_key(&(from, to))
+            || self.splits.values().any(|it| it.separates(from, to))
+    }
+
     /// Puts a datagram into the receiver's inbox, or returns `None` if it is dropped on the way.
     ///
     /// Do not change the order in which random numbers are consumed: users' tests rely on a seed
@@ -142,7 +147,7 @@ impl State {
             departure = path.enqueue(departure, datagram.len())?;
             delay += path.link.draw_delay(&mut self.random)?;
         }
-        if self.random.random::<f64>() < self.loss || self.blocked.contains_key(&(from, to)) {
+        if self.random.random::<f64>() < self.loss || self.is_blocked(from, to) {
             return None;
         }
         let inbox = self.inboxes.get_mut(&to).filter(|it| !it.is_full())?;

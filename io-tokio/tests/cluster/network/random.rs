@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use rumormill_tokio::cluster::queries::CallError;
 use rumormill_tokio::cluster::testing::{Error, FaultKind, FaultTest, TestCluster, spawn};
 use rumormill_tokio::cluster::{Cluster, ClusterBuilder, Outcome};
 use tokio::time::{Instant, sleep};
 
-use crate::support::{Result, millis, secs};
+use crate::support::{Result, millis, secs, until};
 
 async fn start(node: ClusterBuilder, index: usize) -> std::result::Result<Cluster, Error> {
     Ok(node.data_dir(index.to_string()).join().await?)
@@ -49,6 +50,31 @@ async fn each_kind_of_fault_takes_effect_is_counted_and_heals() -> Result {
             Ok(())
         });
         test.await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_does_not_bridge_a_partition_even_if_it_starts_meanwhile() -> Result {
+    for is_late in [false, true] {
+        let test = FaultTest::new(1, start).nodes(2).faults([FaultKind::Partition]);
+        let running = test.run(async |cluster| {
+            let node = &cluster.nodes()[0];
+            let is_split =
+                || node.members().iter().any(|it| it.name() == "node-1" && !it.is_live());
+            drop(cluster.inject_faults(secs(300)));
+            until(|| !is_late || is_split()).await;
+            let client = cluster.builder().start().await?;
+            until(is_split).await;
+            sleep(millis(100)).await;
+            let reaches = async |name| {
+                client.call(name, "absent", "").timeout(millis(100)).await
+                    == Err(CallError::NoHandler)
+            };
+            assert!(!(reaches("node-0").await && reaches("node-1").await));
+            Ok(())
+        });
+        running.await?;
     }
     Ok(())
 }
