@@ -12,6 +12,7 @@ mod freshness;
 mod names;
 mod outdated;
 mod readiness;
+mod shortfall;
 mod view;
 mod wire;
 
@@ -306,6 +307,15 @@ impl Lifecycle {
         self.request(view, transport, Request::Review { departed, members });
     }
 
+    /// The housekeeping after the join, and after each change of the member list.
+    pub(super) fn review_members(&mut self, view: &NodeView) {
+        let lifecycle = self.with_view(view);
+        if lifecycle.expected_size().is_some() && lifecycle.has_joined() {
+            self.connectivity.shortfall =
+                self.connectivity.shortfall.updated(lifecycle, &view.members());
+        }
+    }
+
     pub(super) fn review_names(
         &mut self,
         view: &NodeView,
@@ -326,6 +336,7 @@ impl Lifecycle {
     /// on the member list, or it is already marked as left.
     pub(super) fn on_joined(&mut self, view: &NodeView) -> Option<Member> {
         self.connectivity.mismatches.clear();
+        self.review_members(view);
         let former =
             self.former_id.filter(|id| view.list().is_some_and(|it| it.member(id).is_some()));
         Some(view.describe(former?)).filter(|it| it.state != MemberState::Left)

@@ -1,5 +1,7 @@
 //! A node says when it cannot vouch for its answers.
 
+mod scaling;
+
 use std::time::Duration;
 
 use rumormill_tokio::cluster::map::{Change, Watch};

@@ -277,6 +277,9 @@ impl Endpoint {
         self.follow_lifecycle();
         self.roll_call.review(&self.view, &mut self.transport);
         let has_changed = self.view.take_change();
+        if has_changed {
+            self.lifecycle.review_members(&self.view);
+        }
         self.each_service(|service, cx| {
             if has_changed {
                 service.review_members(cx);

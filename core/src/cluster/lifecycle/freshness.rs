@@ -96,8 +96,8 @@ impl LifecycleView<'_> {
         }
         let members = self.view.members();
         let uncertainty = match self.uncertainty(true, &members) {
-            Some(Uncertainty::NoMajority { live, known })
-                if self.is_majority_of_the_rest(&members, live as usize, known as usize) =>
+            Some(Uncertainty::NoMajority { live, .. })
+                if self.is_majority_of_the_rest(&members, live as usize) =>
             {
                 self.has_resumed().then_some(Uncertainty::Resumed)
             }
@@ -149,13 +149,14 @@ impl LifecycleView<'_> {
 
     /// Whether the live members are a majority once the members that have left are subtracted from
     /// the expected size. A member that has left cannot be on the other side of a partition.
-    fn is_majority_of_the_rest(self, members: &[Member], live: usize, expected: usize) -> bool {
-        let count = |state| members.iter().filter(|it| it.state == state).count();
-        let missing = count(MemberState::Failed) + self.absent(members).len();
-        // The records of members that have left expire, so their count may be too low. The last
-        // remaining node does not need that count, provided that its view was once fresh. The
-        // caller has checked that the node is ready, so the other members have left and not failed.
+    fn is_majority_of_the_rest(self, members: &[Member], live: usize) -> bool {
+        let failed = members.iter().filter(|it| it.state == MemberState::Failed).count();
+        let missing = failed + self.absent(members).len();
+        let size = self.connectivity.shortfall.updated(self, members).remaining_size();
+        // A node does not know of departures whose records had expired before it joined. The last
+        // remaining node need not know them, provided that its view was once fresh. The caller has
+        // checked that the node is ready, so the other members have left and not failed.
         let is_last = live == 1 && self.connectivity.outage.was_fresh;
-        live > missing && (is_last || 2 * live + count(MemberState::Left) > expected)
+        live > missing && (is_last || 2 * live > size)
     }
 }

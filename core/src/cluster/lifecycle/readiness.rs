@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use super::LifecycleView;
 use super::freshness::Outage;
+use super::shortfall::Shortfall;
 use crate::cluster::config::MAX_DATAGRAM_TAG;
 use crate::cluster::event::sink::{EventSink, WarningKey};
 use crate::cluster::view::NodeView;
@@ -117,6 +118,7 @@ pub(crate) struct Connectivity {
     /// How long that pause lasted.
     pause: Duration,
     pub(crate) outage: Outage,
+    pub(super) shortfall: Shortfall,
 }
 
 impl Connectivity {
