@@ -540,7 +540,9 @@ impl ClusterBuilder {
         shared.spawn(
             Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(data),
         );
-        Ok(Cluster::new(shared))
+        let cluster = Cluster::new(shared);
+        super::testing::leave_on_termination(&cluster);
+        Ok(cluster)
     }
 
     async fn open(

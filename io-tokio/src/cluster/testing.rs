@@ -61,3 +61,13 @@ pub fn spawn(node: &Cluster, task: impl Future<Output = ()> + Send + 'static) {
         }
     });
 }
+
+/// Gives a node on an in-memory network the equivalent of a handler for `SIGTERM`.
+pub(super) fn leave_on_termination(node: &Cluster) {
+    let Some(process) = node.shared.process.clone() else { return };
+    let weak = node.weak_clone();
+    spawn(node, async move {
+        process.termination().await;
+        let _may_be_unconfirmed = weak.leave().await;
+    });
+}

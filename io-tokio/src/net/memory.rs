@@ -111,6 +111,8 @@ pub(crate) struct HostSettings {
     pub(crate) clock_offset: i64,
     pub(crate) disk_latency: Duration,
     pub(crate) is_disk_failing: bool,
+    /// Whether half of the commits reach the disk at once, even if they then fail or never finish.
+    pub(crate) has_uncertain_commits: bool,
 }
 
 impl MemoryNetwork {
@@ -267,6 +269,14 @@ impl MemoryNetwork {
     #[must_use]
     pub fn bytes_sent(&self, node: SocketAddr) -> u64 {
         lock(&self.0).hosts.get(&node).map_or(0, |host| host.bytes_sent)
+    }
+
+    /// Makes a node leave, as `SIGTERM` would, and waits until it has stopped.
+    pub(crate) async fn terminate(&self, node: SocketAddr) -> Result<(), NotRunning> {
+        let control = self.control(node)?;
+        control.termination.open();
+        control.exited.opened().await;
+        Ok(())
     }
 
     /// Undoes one call of `block`. Other blocks and partitions of the pair stay.

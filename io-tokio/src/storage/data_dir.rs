@@ -281,7 +281,12 @@ impl Writer {
         commit: Option<Commit>,
         is_last: bool,
     ) -> Result<(), Failure> {
-        if let (Some(process), Some(_)) = (&shared.process, &commit) {
+        if let (Some(process), Some(commit)) = (&shared.process, &commit) {
+            if let Backend::Memory(directory) = &self.backend
+                && process.draw_early_write()
+            {
+                directory.write(self.contents.file(), commit);
+            }
             process.wait_for_disk().await?;
         }
         let disk = match &self.backend {

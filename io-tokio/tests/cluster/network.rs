@@ -1,6 +1,7 @@
 //! The in-memory network itself.
 
 mod disks;
+mod effects;
 mod links;
 mod processes;
 mod random;

@@ -38,6 +38,15 @@ pub enum FaultKind {
     SlowDisk,
     /// A node's commits fail.
     FailingDisk,
+    /// A node [leaves](crate::Cluster::leave), and restarts at the same address. Not in [`ALL`](Self::ALL).
+    Restart,
+    /// A node with a new index joins, and an old node then leaves for good. Not in [`ALL`](Self::ALL).
+    Replace,
+    /// A node with a new index joins, and later leaves for good. Not in [`ALL`](Self::ALL).
+    Scale,
+    /// A node's commits fail or hang, although half of them reach the disk. The node then loses
+    /// power, and restarts. Not in [`ALL`](Self::ALL).
+    UncertainCommit,
 }
 
 /// A fault of one node, with its parameters. Other nodes are given by their indices.
@@ -52,10 +61,15 @@ pub(super) enum Fault {
     ClockOffset { seconds: i64 },
     SlowDisk(Duration),
     FailingDisk,
+    Restart,
+    Replace { new: usize },
+    Scale { new: usize },
+    UncertainCommit { hangs: bool },
 }
 
 impl FaultKind {
-    /// All kinds of faults.
+    /// The default kinds of faults. This list never changes, so that each seed keeps its faults.
+    /// Choose the other kinds with [`FaultTest::faults`](super::FaultTest::faults).
     pub const ALL: &'static [Self] = &[
         Self::Partition,
         Self::Block,
@@ -74,21 +88,29 @@ impl FaultKind {
     pub(super) fn applies(self, size: usize, has_disks: bool) -> bool {
         match self {
             Self::Partition | Self::Block => size > 1,
-            Self::SlowDisk | Self::FailingDisk => has_disks,
+            Self::SlowDisk | Self::FailingDisk | Self::UncertainCommit => has_disks,
             _ => true,
         }
     }
 
-    /// Draws a fault of this kind for one of `size` nodes.
-    pub(super) fn draw(self, node: usize, size: usize, random: &mut Xoshiro256PlusPlus) -> Fault {
-        let mut other_node = || (node + random.random_range(1..size)) % size;
+    /// Draws a fault of this kind for the node in `slot`. Reserves an index if the fault adds a node.
+    pub(super) fn draw<N: Clone>(
+        self,
+        nodes: &Nodes<N>,
+        slot: usize,
+        random: &mut Xoshiro256PlusPlus,
+    ) -> Fault {
+        let indices = nodes.slots();
+        let size = indices.len();
+        let mut other_slot = || (slot + random.random_range(1..size)) % size;
         match self {
             Self::Partition => {
-                let other = other_node();
-                let is_far = |&it: &usize| it == other || it != node && random.random();
-                Fault::Partition { far_side: (0..size).filter(is_far).collect() }
+                let other = other_slot();
+                let is_far = |&it: &usize| it == other || it != slot && random.random();
+                let far_side = (0..size).filter(is_far).map(|it| indices[it]).collect();
+                Fault::Partition { far_side }
             }
-            Self::Block => Fault::Block { to: other_node() },
+            Self::Block => Fault::Block { to: indices[other_slot()] },
             Self::Loss => Fault::Loss { percent: random.random_range(5..=60) },
             Self::Delay => Fault::Delay(Duration::from_millis(random.random_range(20..=1000))),
             Self::SlowLink => Fault::SlowLink { kilobits: 32 << random.random_range(0..=6_u32) },
@@ -102,13 +124,17 @@ impl FaultKind {
                 Fault::SlowDisk(Duration::from_millis(random.random_range(50..=5000)))
             }
             Self::FailingDisk => Fault::FailingDisk,
+            Self::Restart => Fault::Restart,
+            Self::Replace => Fault::Replace { new: nodes.add() },
+            Self::Scale => Fault::Scale { new: nodes.add() },
+            Self::UncertainCommit => Fault::UncertainCommit { hangs: random.random() },
         }
     }
 }
 
 impl Fault {
     /// Injects the fault at node `index` for `duration`, and then restores the node's previous
-    /// settings. A crashed node is then restarted. Other faults can make that restart fail, so it
+    /// settings. A stopped node is then restarted. Other faults can make that restart fail, so it
     /// is retried until `healed_at`, when all faults have ended.
     pub(super) async fn inject<N: Clone>(
         &self,
@@ -139,34 +165,52 @@ impl Fault {
                 sleep(duration).await;
                 let _crashed_by_the_test = network.resume(address);
             }
-            Self::Crash { moves } => {
-                // The disk hangs for a moment first, so that there are unsynced changes to lose.
+            Self::Crash { .. } | Self::UncertainCommit { .. } => {
+                // The disk hangs or fails for a moment first, so that there are changes to lose.
                 sleep(duration / 10).await;
                 nodes.crash(index).await;
                 sleep(duration - duration / 10).await;
-                if *moves {
+                if let Self::Crash { moves: true } = self {
                     nodes.relocate(index);
                 }
+            }
+            Self::Restart => _ = tokio::join!(nodes.leave(index), sleep(duration)),
+            Self::Replace { new } => {
+                nodes.start(*new, Some(healed_at)).await?;
+                sleep(duration).await;
+                nodes.pass_slot(index, *new);
+                nodes.retire(index).await;
+            }
+            Self::Scale { new } => {
+                nodes.start(*new, Some(healed_at)).await?;
+                sleep(duration).await;
+                nodes.retire(*new).await;
             }
             _ => sleep(duration).await,
         }
         network.configure(nodes.address(index), |host| *host = healthy);
-        if let Self::Crash { .. } = self {
+        if let Self::Crash { .. } | Self::UncertainCommit { .. } | Self::Restart = self {
             nodes.start(index, Some(healed_at)).await?;
         }
         Ok(())
     }
 
     fn degrade(&self, host: &mut HostSettings) {
+        host.has_uncertain_commits = matches!(self, Self::UncertainCommit { .. });
         match *self {
             Self::Loss { percent } => host.link = host.link.loss(f64::from(percent) / 100.0),
             Self::Delay(delay) => host.link = host.link.delay(delay).jitter(delay),
             Self::SlowLink { kilobits } => host.link = host.link.rate(1000 * kilobits),
             Self::ClockOffset { seconds } => host.clock_offset = 1000 * seconds,
             Self::SlowDisk(latency) => host.disk_latency = latency,
-            Self::Crash { .. } => host.disk_latency = Duration::MAX,
-            Self::FailingDisk => host.is_disk_failing = true,
+            Self::Crash { .. } | Self::UncertainCommit { hangs: true } => {
+                host.disk_latency = Duration::MAX
+            }
+            Self::FailingDisk | Self::UncertainCommit { hangs: false } => {
+                host.is_disk_failing = true
+            }
             Self::Partition { .. } | Self::Block { .. } | Self::Pause => {}
+            Self::Restart | Self::Replace { .. } | Self::Scale { .. } => {}
         }
     }
 }
@@ -189,6 +233,13 @@ impl fmt::Display for Fault {
             Self::ClockOffset { seconds } => write!(f, "has a clock offset of {seconds:+} s"),
             Self::SlowDisk(latency) => write!(f, "needs {latency:?} for a commit"),
             Self::FailingDisk => f.write_str("has a failing disk"),
+            Self::Restart => f.write_str("leaves, and restarts"),
+            Self::Replace { new } => write!(f, "is replaced by node-{new}"),
+            Self::Scale { new } => write!(f, "is joined by node-{new}, which then leaves"),
+            Self::UncertainCommit { hangs } => {
+                let kind = if *hangs { "an unfinished" } else { "a failed" };
+                write!(f, "crashes, and may restart with {kind} commit on its disk")
+            }
         }
     }
 }

@@ -1,4 +1,7 @@
-//! Starts, crashes and restarts the nodes of a fault test, as a service manager would.
+//! Starts, stops and restarts the nodes of a fault test, as a service manager would.
+//!
+//! Each initial node has a *slot*, which has its own sequence of faults. A node that replaces another
+//! gets a new index, and inherits the slot.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
@@ -26,11 +29,21 @@ pub(super) type Start<N> =
 pub(super) struct Nodes<N> {
     pub(super) network: MemoryNetwork,
     start: Start<N>,
-    addresses: Mutex<Vec<SocketAddr>>,
-    /// What `start` has returned for each node. `None` while the node is down or starting.
-    handles: Mutex<Vec<Option<N>>>,
+    /// All nodes that the test has had, by index.
+    all: Mutex<Vec<Node<N>>>,
+    /// The index of the node in each slot.
+    slots: Mutex<Vec<usize>>,
     /// The next unused IPv4 address.
     next_ip: AtomicU32,
+}
+
+struct Node<N> {
+    address: SocketAddr,
+    /// What `start` has returned. `None` while the node is down, starting or leaving.
+    handle: Option<N>,
+    is_leaving: bool,
+    /// Whether the node has left for good.
+    is_retired: bool,
 }
 
 impl<N: Clone> Nodes<N> {
@@ -39,21 +52,37 @@ impl<N: Clone> Nodes<N> {
         let nodes = Self {
             network,
             start,
-            addresses: Mutex::default(),
-            handles: Mutex::new(vec![None; count]),
+            all: Mutex::default(),
+            slots: Mutex::default(),
             next_ip: Ipv4Addr::new(10, 0, 0, 1).to_bits().into(),
         };
-        lock(&nodes.addresses).resize_with(count, || nodes.new_address());
-        nodes.network.set_name(SEED, nodes.addresses());
+        lock(&nodes.slots).resize_with(count, || nodes.add());
         nodes
     }
 
-    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
-        lock(&self.addresses).clone()
+    /// Gives a further node an address, without starting it. Returns its index.
+    pub(super) fn add(&self) -> usize {
+        let address = self.new_address();
+        let mut all = lock(&self.all);
+        all.push(Node { address, handle: None, is_leaving: false, is_retired: false });
+        self.publish(&all);
+        all.len() - 1
+    }
+
+    fn publish(&self, all: &[Node<N>]) {
+        self.network.set_name(SEED, all.iter().filter(|it| !it.is_retired).map(|it| it.address));
+    }
+
+    pub(super) fn slots(&self) -> Vec<usize> {
+        lock(&self.slots).clone()
+    }
+
+    pub(super) fn pass_slot(&self, old: usize, new: usize) {
+        lock(&self.slots).iter_mut().filter(|it| **it == old).for_each(|it| *it = new);
     }
 
     pub(super) fn address(&self, index: usize) -> SocketAddr {
-        lock(&self.addresses)[index]
+        lock(&self.all)[index].address
     }
 
     pub(super) fn new_address(&self) -> SocketAddr {
@@ -61,7 +90,7 @@ impl<N: Clone> Nodes<N> {
     }
 
     pub(super) fn running(&self) -> Vec<N> {
-        lock(&self.handles).iter().flatten().cloned().collect()
+        lock(&self.all).iter().filter_map(|it| it.handle.clone()).collect()
     }
 
     pub(super) fn builder(&self, address: SocketAddr) -> ClusterBuilder {
@@ -77,7 +106,9 @@ impl<N: Clone> Nodes<N> {
         healed_at: Option<Instant>,
     ) -> Result<(), Error> {
         let cause = loop {
-            let may_fail = Some(Instant::now()) <= healed_at;
+            // A departure can outlast the faults, and nobody can join through a leaving node.
+            let is_any_leaving = lock(&self.all).iter().any(|it| it.is_leaving);
+            let may_fail = Some(Instant::now()) <= healed_at || is_any_leaving;
             match catch_panic(self.start_once(index)).await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(_)) if may_fail => self.crash(index).await,
@@ -100,21 +131,38 @@ impl<N: Clone> Nodes<N> {
             let advice = "start the given builder, and keep its network and its address";
             return Err(format!("no node runs at {address}; {advice}").into());
         }
-        lock(&self.handles)[index] = Some(handle);
+        lock(&self.all)[index].handle = Some(handle);
         Ok(())
     }
 
     pub(super) async fn crash(&self, index: usize) {
         // Dropped only after the crash, or the node would begin to leave.
-        let _handle = lock(&self.handles)[index].take();
+        let _handle = lock(&self.all)[index].handle.take();
         let _stopped_already = self.network.crash(self.address(index)).await;
+    }
+
+    pub(super) async fn leave(&self, index: usize) {
+        // The application may need its handle until its shards have moved.
+        let _handle = lock(&self.all)[index].handle.take();
+        lock(&self.all)[index].is_leaving = true;
+        let _stopped_already = self.network.terminate(self.address(index)).await;
+        lock(&self.all)[index].is_leaving = false;
+    }
+
+    /// Lets a node leave for good.
+    pub(super) async fn retire(&self, index: usize) {
+        self.leave(index).await;
+        let mut all = lock(&self.all);
+        all[index].is_retired = true;
+        self.publish(&all);
     }
 
     /// Gives a crashed node a new address for its next start.
     pub(super) fn relocate(&self, index: usize) {
-        lock(&self.addresses)[index] = self.new_address();
+        let mut all = lock(&self.all);
+        all[index].address = self.new_address();
         // Released seeds must keep their runs, in which a moved node escapes the current partitions.
-        self.network.exempt_from_splits(self.address(index));
-        self.network.set_name(SEED, self.addresses());
+        self.network.exempt_from_splits(all[index].address);
+        self.publish(&all);
     }
 }

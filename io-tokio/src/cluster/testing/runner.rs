@@ -74,7 +74,8 @@ impl<N: Clone + Send + 'static> FaultTest<N> {
         Self { size, ..self }
     }
 
-    /// Allows only these kinds of faults. Each seed uses about half of them. Default: all kinds.
+    /// Allows only these kinds of faults. Each seed uses about half of them. Default:
+    /// [`FaultKind::ALL`].
     pub fn faults(self, kinds: impl IntoIterator<Item = FaultKind>) -> Self {
         Self { kinds: kinds.into_iter().collect(), ..self }
     }
@@ -127,7 +128,7 @@ impl<N: Clone + Send + 'static> FaultTest<N> {
 /// Starts the nodes concurrently, since each waits for the others as its seeds.
 async fn start_all<N: Clone + Send + 'static>(nodes: &Arc<Nodes<N>>) -> Result<(), Error> {
     let mut starting = JoinSet::new();
-    for index in 0..nodes.addresses().len() {
+    for index in nodes.slots() {
         let nodes = Arc::clone(nodes);
         starting.spawn(async move { nodes.start(index, None).await });
     }
@@ -139,7 +140,7 @@ async fn start_all<N: Clone + Send + 'static>(nodes: &Arc<Nodes<N>>) -> Result<(
 
 impl<N: Clone + Send + 'static> TestCluster<N> {
     /// The handles of the nodes, in the order of their indices. A node that a random fault has
-    /// crashed is left out until it has restarted. A node that the test itself has crashed stays listed.
+    /// stopped is left out until it has restarted. A node that the test itself has crashed stays listed.
     #[must_use]
     pub fn nodes(&self) -> Vec<N> {
         self.nodes.running()
@@ -171,10 +172,10 @@ impl<N: Clone + Send + 'static> TestCluster<N> {
         duration: Duration,
     ) -> impl Future<Output = Result<BTreeMap<FaultKind, u32>, Error>> + Send + use<N> {
         let end = Instant::now() + duration.min(LONGEST_TIME);
-        let tasks = Vec::from_iter((0..self.nodes.addresses().len()).map(|index| {
+        let tasks = Vec::from_iter((0..self.nodes.slots().len()).map(|slot| {
             let nodes = Arc::clone(&self.nodes);
             let schedule = Arc::clone(&self.schedule);
-            tokio::spawn(async move { schedule.run(&nodes, index, end).await })
+            tokio::spawn(async move { schedule.run(&nodes, slot, end).await })
         }));
         async move {
             let mut counts = BTreeMap::new();

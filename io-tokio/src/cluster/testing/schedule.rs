@@ -54,14 +54,14 @@ impl Schedule {
         lock(&self.log).clone()
     }
 
-    /// Injects faults at the node `index` until `end`. Returns the kind of each.
+    /// Injects faults at the node in `slot` until `end`. Returns the kind of each.
     pub(super) async fn run<N: Clone>(
         &self,
         nodes: &Nodes<N>,
-        index: usize,
+        slot: usize,
         end: Instant,
     ) -> Result<Vec<FaultKind>, Error> {
-        let random = &mut *self.generators[index].lock().await;
+        let random = &mut *self.generators[slot].lock().await;
         let size = self.generators.len();
         // Cap the healthy time, so that each node gets a fault even in a short run.
         let longest_healthy = (HEALTHY_PER_NODE * size as u32).min((end - Instant::now()) / 2);
@@ -73,12 +73,13 @@ impl Schedule {
                 return Ok(injected);
             }
             sleep(healthy).await;
+            let index = nodes.slots()[slot];
             if !nodes.network.is_running(nodes.address(index)) {
                 // The test has stopped this node itself.
                 continue;
             }
             let kind = self.kinds[random.random_range(0..self.kinds.len())];
-            let fault = kind.draw(index, size, random);
+            let fault = kind.draw(nodes, slot, random);
             let longest = LONGEST_FAULTS[random.random_range(0..LONGEST_FAULTS.len())];
             let duration = draw_time(random, longest).min(end - Instant::now());
 

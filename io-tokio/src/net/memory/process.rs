@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
+use rand::RngExt;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -34,6 +35,8 @@ pub(super) struct Control {
     status: Mutex<Status>,
     /// Notified when the status or the disk's latency changes.
     pub(super) changed: Notify,
+    /// Opens when the process is asked to leave its cluster.
+    pub(super) termination: Latch,
     /// Opens when the process has released its address.
     pub(super) exited: Latch,
 }
@@ -78,6 +81,17 @@ impl Process {
                 Status::Crashed => return,
             }
         }
+    }
+
+    /// Waits until the process is asked to leave its cluster.
+    pub(crate) async fn termination(&self) {
+        self.control.termination.opened().await;
+    }
+
+    /// Draws whether the next commit reaches the disk whatever its result.
+    pub(crate) fn draw_early_write(&self) -> bool {
+        self.network.settings(self.address).has_uncertain_commits
+            && lock(&self.network.0).random.random()
     }
 
     /// Waits as long as a commit takes on the host's disk, and fails if that disk does. The caller

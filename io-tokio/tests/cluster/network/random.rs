@@ -11,7 +11,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::support::{Result, millis, secs, until};
 
-async fn start(node: ClusterBuilder, index: usize) -> std::result::Result<Cluster, Error> {
+pub(super) async fn start(
+    node: ClusterBuilder,
+    index: usize,
+) -> std::result::Result<Cluster, Error> {
     Ok(node.data_dir(index.to_string()).join().await?)
 }
 
