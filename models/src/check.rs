@@ -5,6 +5,7 @@ mod bounded;
 pub(crate) mod calls;
 mod exhaustive;
 mod histories;
+mod liveness;
 mod model;
 mod report;
 mod sample;
@@ -184,6 +185,25 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self.properties([ClusterProperty::eventually_always(name, holds)])
     }
 
+    /// Adds a predicate that becomes true and stays true with probability 1, if events and losses
+    /// occur at random. The premise is that the network becomes empty again and again.
+    ///
+    /// This is weaker than [`eventually_always`](Self::eventually_always), whose scheduler sees the
+    /// nodes' draws and works against them. Use it for protocols that converge by chance, such as
+    /// the voter model.
+    ///
+    /// `explore` decides this property for any number of messages in flight, and refuses to combine
+    /// it with `in_flight` or `loss(false)`. `stress` treats it like `eventually_always`.
+    #[doc(alias("convergence", "almost_surely"))]
+    pub fn eventually_always_if_random(
+        self,
+        name: &'static str,
+        holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        let property = ClusterProperty::eventually_always(name, holds);
+        self.properties([ClusterProperty { is_random: true, ..property }])
+    }
+
     /// Adds properties that were created separately. The supported kinds are `always`, `sometimes`,
     /// `eventually_always` and [`AgainIfFair`](PropertyKind::AgainIfFair).
     pub fn properties(mut self, all: impl IntoIterator<Item = ClusterProperty<P, X>>) -> Self {
@@ -263,8 +283,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// For `explore`: whether any message can be lost. Otherwise only crashes and [`in_flight`](Self::in_flight)
-    /// lose messages.
+    /// For `explore`: whether any message can be lost. Otherwise only crashes and an explicit
+    /// [`in_flight`](Self::in_flight) lose messages. This matters only for liveness: an invariant
+    /// cannot tell a lost message from a late one.
     pub fn loss(mut self, allowed: bool) -> Self {
         self.hosting.loss = allowed;
         self
@@ -280,9 +301,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// the bound is exceeded, an arbitrary message is dropped. A bug that needs more messages in
     /// flight can therefore be missed.
     ///
-    /// By default, safety properties are checked without a bound, while liveness and the
-    /// cross-check use a bound of 2. Safety properties also fall back to a bound of 2 if
-    /// `loss(false)` is set, or if the unbounded search gives up.
+    /// By default, safety properties are checked without a bound, unless that search gives up.
+    /// Liveness is checked with a bound of 2, from each combination of node states that is reachable
+    /// without a bound. Setting `in_flight` turns both of these searches without a bound off.
     pub fn in_flight(mut self, at_most: usize) -> Self {
         self.hosting.in_flight = Some(at_most);
         self
@@ -359,6 +380,16 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self.names(|kind| !kind.is_safety())
     }
 
+    /// The names of the liveness properties that assume a random scheduler.
+    fn random_names(&self) -> impl Iterator<Item = &'static str> {
+        self.properties.iter().filter(|it| it.is_random).map(|it| it.name)
+    }
+
+    /// The names of the liveness properties that must hold under every fair scheduler.
+    fn fair_names(&self) -> impl Iterator<Item = &'static str> {
+        self.properties.iter().filter(|it| !it.kind.is_safety() && !it.is_random).map(|it| it.name)
+    }
+
     fn summary(&self, covered: Covered) -> Summary {
         let linearizable = self
             .calls
@@ -370,8 +401,10 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         Summary {
             titles: linearizable.chain(checked.map(ClusterProperty::title)).collect(),
             safety: self.safety_names().collect(),
-            liveness: self.liveness_names().collect(),
-            universal: self.names(|kind| kind != PropertyKind::Sometimes).collect(),
+            invariants: self.names(|kind| kind == PropertyKind::Always).collect(),
+            fair: self.fair_names().collect(),
+            random: self.random_names().collect(),
+            postponed: Vec::new(),
             bounds: self.bounds.iter().map(|it| it.name).collect(),
             requests: self.requests.len() - self.calls.operations.len(),
             calls: self.calls.operations.len(),

@@ -33,6 +33,8 @@ pub struct ClusterProperty<P: Peer, X: Protocol<P>> {
     /// Whether the predicate must eventually stay true ("eventually always"). Such a property has
     /// the kind `AgainIfFair`, which on its own would let the predicate become false again.
     pub(crate) must_last: bool,
+    /// Whether the property assumes a random scheduler, instead of any fair one.
+    pub(crate) is_random: bool,
     pub(crate) holds: Predicate<P, X>,
 }
 
@@ -45,7 +47,7 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
         kind: PropertyKind,
         holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self { name, kind, must_last: false, holds: Arc::new(holds) }
+        Self { name, kind, must_last: false, is_random: false, holds: Arc::new(holds) }
     }
 
     /// Convergence: under fairness, the predicate becomes true and stays true, with probability 1.
@@ -63,7 +65,10 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
     }
 
     pub(crate) fn title(&self) -> String {
-        title(self.name, self.kind, self.must_last)
+        match self.is_random {
+            true => format!("eventually always, under random scheduling: {}", self.name),
+            false => title(self.name, self.kind, self.must_last),
+        }
     }
 }
 

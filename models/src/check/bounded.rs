@@ -2,26 +2,39 @@
 //! on the messages in flight. This builds the whole state graph, which is needed for liveness
 //! properties and for the cross-check with stateright.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use rumormill_core::Protocol;
 
+use super::liveness::Survey;
 use super::model::{
-    HostedProperty, HostedState, HostedWorld, NO_PANIC, has_panicked, misbehavior, trace_title,
+    FIRST_OWN, HostedProperty, HostedState, HostedWorld, NO_PANIC, has_panicked, misbehavior,
+    trace_title,
 };
-use super::summary::Bounded;
+use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
-use crate::explore::PropertyKind::{Always, Sometimes};
+use crate::explore::PropertyKind::{AgainIfFair, Always, Sometimes};
 use crate::explore::{Exploration, ExploreError, Limits, Property, Verdict, explore};
 use crate::linearizability::HistoryError;
 use crate::stateright::{Search, SharedModel, second_opinion};
-use crate::world::hosted::Hosting;
+use crate::world::hosted::{Failure, Hosting, Violation};
 use crate::world::{ExecutionError, WorldError};
 use crate::{ModelPeer, panic_message};
 
 /// The bound on the messages in flight, unless the user sets one.
-const DEFAULT_IN_FLIGHT: usize = 2;
+pub(super) const DEFAULT_IN_FLIGHT: usize = 2;
+/// The default bound is raised up to this number.
+const MAX_RAISED_IN_FLIGHT: usize = 64;
+
+/// The complete graph of a bounded world, in which no property has a counterexample.
+struct Passed<X: Protocol<ModelPeer>> {
+    world: HostedWorld<X>,
+    explored: Exploration,
+    in_flight: usize,
+    has_dropped: bool,
+}
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Runs the bounded search. Returns its statistics, and a bit set of the `sometimes` properties
@@ -30,47 +43,128 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The option `lazy_views` saves states by not storing each node's list of live peers. That is
     /// unsound if the protocol reacts to changes of the list, or depends on its order. The search
     /// detects this, and is then repeated without the option.
-    pub(super) fn explore_bounded(&self, hosting: Hosting) -> Result<(Bounded, u64), CheckError> {
-        match self.explore_graph(hosting) {
-            Err(CheckError::Explore(ExploreError::World(WorldError::OrderMatters { .. }))) => {
-                self.explore_graph(Hosting { lazy_views: false, ..hosting })
+    pub(super) fn explore_bounded(
+        &self,
+        hosting: Hosting,
+        mut survey: Option<&mut Survey<X>>,
+    ) -> Result<(Bounded, u64), CheckError> {
+        let shared = survey.as_deref_mut().filter(|it| it.lazy_views == hosting.lazy_views);
+        let fresh = self.world(Hosting { in_flight: None, ..hosting })?;
+        match self.passing_graph(shared.as_ref().map_or(&fresh, |it| &it.world)) {
+            Ok(passed) => {
+                if let Some(survey) = shared {
+                    survey.skip_visited(&passed.explored.graph);
+                }
+                self.conclude(passed)
             }
-            result => result,
+            Err(CheckError::Explore(ExploreError::World(WorldError::OrderMatters { .. })))
+                if hosting.lazy_views =>
+            {
+                self.explore_bounded(Hosting { lazy_views: false, ..hosting }, survey)
+            }
+            Err(error) => Err(error),
         }
     }
 
-    fn explore_graph(&self, hosting: Hosting) -> Result<(Bounded, u64), CheckError> {
-        let in_flight = hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
-        let world = self.world(Hosting { in_flight: Some(in_flight), ..hosting })?;
+    /// Bounds the world's network, and explores it. Fails if a property has a counterexample.
+    ///
+    /// A message that the full network drops counts as lost. If the user has allowed neither loss nor
+    /// a bound, then no counterexample may depend on such a drop, and the bound is raised instead.
+    fn passing_graph(&self, unbounded: &HostedWorld<X>) -> Result<Passed<X>, CheckError> {
+        let may_drop = self.hosting.loss || self.hosting.in_flight.is_some();
+        let mut in_flight = self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
+        let mut undecided = None;
+        loop {
+            let world = unbounded.with_engine(unbounded.engine().dropping_above(in_flight));
+            let earlier_drops = world.tally().crowded_out;
+            let explored = self.graph(&world).map_err(|error| match error {
+                CheckError::Explore(ExploreError::Incomplete { .. }) => undecided.unwrap_or(error),
+                _ => error,
+            })?;
+            let has_dropped = world.tally().crowded_out > earlier_drops;
+            let Some(verdict) = first_refuted(&explored) else {
+                return Ok(Passed { world, explored, in_flight, has_dropped });
+            };
+            if self.is_undecided(&world, last_state(&explored, verdict)?) {
+                return Err(CheckError::History(HistoryError::Undecided));
+            } else if may_drop || !has_dropped {
+                return Err(violation(&world, &explored, verdict, misbehavior)?);
+            } else if verdict.notion == Always {
+                let run = self.with_delays(&world, &explored, verdict)?;
+                return Err(self.refutation(unbounded, run, None)?);
+            }
+            let error = needs_drop(verdict.property, in_flight);
+            drop(explored);
+            self.refute_without_drops(unbounded, in_flight)?;
+            in_flight += in_flight / 2;
+            if in_flight > MAX_RAISED_IN_FLIGHT {
+                return Err(error);
+            }
+            undecided = Some(error);
+        }
+    }
+
+    /// The counterexample to an invariant, with each dropped message delayed instead.
+    fn with_delays(
+        &self,
+        world: &HostedWorld<X>,
+        explored: &Exploration,
+        verdict: &Verdict,
+    ) -> Result<Violation, ExecutionError> {
+        let run = verdict.evidence.as_ref().ok_or(ExecutionError::Empty)?;
+        let index = self.world_properties().iter().position(|it| it.name == verdict.property);
+        let failure = Failure { property: index.expect("a stated invariant"), panic: None };
+        Ok(Violation { failure, states: world.engine().without_drops(&explored.classes(run)) })
+    }
+
+    /// Fails if a property has a counterexample that never exceeds `in_flight` messages.
+    fn refute_without_drops(
+        &self,
+        unbounded: &HostedWorld<X>,
+        in_flight: usize,
+    ) -> Result<(), CheckError> {
+        let world = unbounded.with_engine(unbounded.engine().stopping_above(in_flight));
+        let explored = match self.graph(&world) {
+            // The initial states already have too many messages.
+            Err(CheckError::Explore(ExploreError::Nothing)) => return Ok(()),
+            result => result?,
+        };
+        match first_refuted(&explored) {
+            Some(verdict) => Err(violation(&world, &explored, verdict, misbehavior)?),
+            None => Ok(()),
+        }
+    }
+
+    fn graph(&self, world: &HostedWorld<X>) -> Result<Exploration, CheckError> {
         let properties = self.graph_properties();
         let limits = Limits { first_refutation: true, ..self.limits };
-        let explored = match catch_unwind(AssertUnwindSafe(|| explore(&world, &properties, limits)))
-        {
-            Ok(explored) => explored?,
+        match catch_unwind(AssertUnwindSafe(|| explore(world, &properties, limits))) {
+            Ok(explored) => Ok(explored?),
             Err(cause) => {
-                find_panic(&world, properties, limits)?;
+                find_panic(world, properties, limits)?;
                 resume_unwind(cause)
             }
-        };
-
-        let refuted = explored.verdicts.iter().filter(|it| !it.holds && it.notion != Sometimes);
-        if let Some(verdict) = refuted.min_by_key(|it| it.notion != Always) {
-            return Err(match self.is_undecided(&world, last_state(&explored, verdict)?) {
-                true => CheckError::History(HistoryError::Undecided),
-                false => violation(&world, &explored, verdict, misbehavior)?,
-            });
         }
+    }
+
+    /// Summarises the graph, and cross-checks it if the user has asked for that.
+    fn conclude(&self, passed: Passed<X>) -> Result<(Bounded, u64), CheckError> {
+        let Passed { world, explored, in_flight, has_dropped } = passed;
         let (messages, others) = explored.verdicts.split_last().expect("a complete exploration");
         let unwitnessed = || others.iter().enumerate().filter(|(_, it)| !it.holds);
-        let bounded = Bounded {
+        let mut bounded = Bounded {
             in_flight,
             states: explored.graph.states(),
             has_messages: messages.holds,
-            has_dropped: world.tally().crowded_out > 0,
+            has_dropped,
+            prefixes: Prefixes::Bounded,
+            postponed: BTreeSet::new(),
             never_held: unwitnessed().map(|(_, it)| it.property).collect(),
         };
+        bounded.add_postponed_timers(&explored);
         if self.cross_check {
-            let model = SharedModel { world: world.into(), properties: properties.into() };
+            let model =
+                SharedModel { world: world.into(), properties: self.graph_properties().into() };
             let opinion = second_opinion(&model, Search::Breadth);
             if !opinion.agrees(bounded.states as usize, &explored.verdicts) {
                 return Err(CheckError::Disagreement);
@@ -81,7 +175,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     /// The properties of the check, followed by an extra one that records whether any message is
     /// ever sent.
-    fn graph_properties(&self) -> Vec<HostedProperty<X>> {
+    pub(super) fn graph_properties(&self) -> Vec<HostedProperty<X>> {
         // The user can bound the states of the nodes. A run stops at its first state outside the
         // bounds, but that state is still in the graph. It must neither violate an invariant nor
         // satisfy a `sometimes` property.
@@ -95,8 +189,38 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             };
         let sends =
             Property::new("a message is sent", Sometimes, |at| at.in_flight().next().is_some());
-        self.world_properties().into_iter().chain([sends]).map(within_bounds).collect()
+        let mut properties = self.world_properties();
+        // The graph does not decide properties under random scheduling, but they keep their indices.
+        for (index, _) in (FIRST_OWN..).zip(&self.properties).filter(|it| it.1.is_random) {
+            properties[index] = Property::new("decided without a graph", Always, |_| true);
+        }
+        properties.into_iter().chain([sends]).map(within_bounds).collect()
     }
+}
+
+impl Bounded {
+    /// Records the postponed timers on which the graph's liveness verdicts rely.
+    pub(super) fn add_postponed_timers(&mut self, explored: &Exploration) {
+        let verdicts = explored.verdicts.iter().enumerate();
+        for (index, verdict) in verdicts.filter(|it| it.1.notion == AgainIfFair) {
+            let timers = explored.postponed_timers(index).into_iter();
+            self.postponed.extend(timers.map(|timer| (verdict.property, timer)));
+        }
+    }
+}
+
+/// The verdict to report as a counterexample. Invariants go first.
+fn first_refuted(explored: &Exploration) -> Option<&Verdict> {
+    let refuted = explored.verdicts.iter().filter(|it| !it.holds && it.notion != Sometimes);
+    refuted.min_by_key(|it| it.notion != Always)
+}
+
+fn needs_drop(property: &'static str, in_flight: usize) -> CheckError {
+    let reason = format!(
+        "with {in_flight} messages in flight, it fails only if the full network drops one, \
+         which `loss(false)` forbids; a larger network exceeds the limits"
+    );
+    CheckError::Undecided { property, reason }
 }
 
 /// Searches for a state in which a predicate panics. If there is one, returns the run to it as an
@@ -137,11 +261,8 @@ fn violation<X: Protocol<ModelPeer>>(
     misbehavior: impl FnOnce(&HostedState<'_, X>) -> Option<String>,
 ) -> Result<CheckError, ExecutionError> {
     let rendered = explored.render(world.engine(), verdict, &trace_title(verdict.property))?;
-    Ok(CheckError::Violated(Box::new(Counterexample {
-        property: verdict.property,
-        report: explored.report(world, verdict)?,
-        misbehavior: world.look(last_state(explored, verdict)?, misbehavior),
-        seed: None,
-        trace: rendered.ok_or(ExecutionError::Empty)?.trace,
-    })))
+    let report = explored.report(world, verdict)?;
+    let run = Counterexample::new(verdict.property, report, rendered.ok_or(ExecutionError::Empty)?);
+    let misbehavior = world.look(last_state(explored, verdict)?, misbehavior);
+    Ok(Counterexample { misbehavior, ..run }.into_error())
 }

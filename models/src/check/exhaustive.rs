@@ -4,9 +4,12 @@
 
 use rumormill_core::Protocol;
 
-use super::summary::{Covered, Explored};
+use super::liveness::Survey;
+use super::report::OpenKinds;
+use super::summary::{Bounded, Covered, Explored, Prefixes};
 use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
+use crate::explore::PropertyKind::Always;
 use crate::world::WorldError;
 use crate::world::hosted::{Hosting, SafetyProperties, Undecided, Verdict};
 
@@ -22,21 +25,36 @@ enum Unbounded {
         has_messages: bool,
         unwitnessed: u64,
     },
-    GaveUp(Undecided),
+    GaveUp {
+        why: Undecided,
+        unwitnessed: u64,
+    },
     NotTried,
+}
+
+impl Unbounded {
+    /// A bit for each `sometimes` property that the search has not seen to hold.
+    fn unwitnessed(&self) -> u64 {
+        match self {
+            Self::Decided { unwitnessed, .. } | Self::GaveUp { unwitnessed, .. } => *unwitnessed,
+            Self::NotTried => u64::MAX,
+        }
+    }
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Checks every state: every order of events, every allowed fault, and every outcome of every
     /// random choice.
     ///
-    /// `always`, `sometimes` and `linearizable` are decided for any number of messages in flight. Liveness
-    /// needs a [bound on that number](Self::in_flight). The summary says which properties rest on the bound.
+    /// `always`, `sometimes` and `linearizable` are decided for any number of messages in flight. For
+    /// `eventually_always`, the end of a run has a [bound on that number](Self::in_flight). The summary
+    /// says what rests on the bound.
     ///
     /// Timers can fire at any time. Liveness is checked under three fairness assumptions:
     ///
     /// - Every node's view of the members is eventually correct.
-    /// - A timer that is armed infinitely often eventually fires.
+    /// - A timer that is armed infinitely often eventually fires. If a verdict relies on a timer
+    ///   that other events keep postponing, the summary names that timer.
     /// - A message that is sent infinitely often eventually arrives.
     ///
     /// The search also calls handlers speculatively, with messages that could not really arrive in
@@ -56,38 +74,79 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         if let Some(name) = liveness.filter(|_| !self.bounds.is_empty()) {
             return Err(CheckError::UndecidableLiveness(name));
         }
-        let explored = match self.explore_unbounded(hosting)? {
+        let can_survey = hosting.loss && hosting.in_flight.is_none();
+        if let Some(name) = self.random_names().next().filter(|_| !can_survey) {
+            return Err(CheckError::NeedsLossyNetwork(name));
+        }
+        let unbounded = self.explore_unbounded(hosting)?;
+        let mut survey =
+            (can_survey && liveness.is_some()).then(|| self.survey(hosting)).transpose()?;
+        let postponed = survey.as_mut().map_or(Ok(Vec::new()), |it| self.check_random(it))?;
+
+        let is_safety_open = !matches!(unbounded, Unbounded::Decided { .. });
+        let open = OpenKinds {
+            invariants: is_safety_open && self.names(|kind| kind == Always).next().is_some(),
+            safety: is_safety_open && self.safety_names().next().is_some(),
+            liveness: self.fair_names().next().is_some(),
+        };
+        let survey = survey.filter(|_| open.liveness);
+        let graphs = || self.explore_graphs(hosting, survey).inspect_err(|it| open.attach_to(it));
+        let explored = match unbounded {
             Unbounded::Decided { states, has_messages, unwitnessed } => {
-                let needs_graph = liveness.is_some() || self.cross_check;
-                let bounded = needs_graph.then(|| self.explore_bounded(hosting)).transpose()?;
+                let bounded = (open.liveness || self.cross_check).then(graphs).transpose()?;
                 self.require_witnesses(unwitnessed)?;
                 Explored::Unbounded { states, has_messages, bounded: bounded.map(|it| it.0) }
             }
-            undecided => {
-                let (bounded, unwitnessed) = self.explore_bounded(hosting)?;
-                let gave_up = if let Unbounded::GaveUp(why) = undecided {
-                    // The bounded search misses bugs that need more messages in flight, but a
-                    // random walk may find them. Only a violation counts here. Other errors prove
-                    // nothing, since the walks may miss a `sometimes` property by chance.
-                    if let Err(violation @ CheckError::Violated(_)) = self.sample(0..FALLBACK_WALKS)
-                    {
-                        return Err(violation);
-                    }
-                    Some(why.to_string())
-                } else {
-                    None
-                };
+            Unbounded::GaveUp { why, unwitnessed } => {
+                let (bounded, unwitnessed_in_graph) = graphs()?;
+                // The bounded search misses runs that need more messages in flight, but a random
+                // walk may find them. Errors other than a violation prove nothing, since the walks
+                // may miss a `sometimes` property by chance.
+                match self.sample(0..FALLBACK_WALKS) {
+                    Ok(_all_are_witnessed) => {}
+                    Err(violation @ CheckError::Violated(_)) => return Err(violation),
+                    Err(_) => self.require_witnesses(unwitnessed & unwitnessed_in_graph)?,
+                }
+                Explored::Bounded { bounded, gave_up: Some(why.to_string()) }
+            }
+            Unbounded::NotTried => {
+                let (bounded, mut unwitnessed) = graphs()?;
+                if unwitnessed != 0 && hosting.in_flight.is_none() {
+                    // Only the default bound may have kept a request or a call from completing.
+                    unwitnessed &= self.search_safety(hosting)?.unwitnessed();
+                }
                 self.require_witnesses(unwitnessed)?;
-                Explored::Bounded { bounded, gave_up }
+                Explored::Bounded { bounded, gave_up: None }
             }
         };
-        Ok(self.summary(Covered::States(explored)))
+        Ok(Summary { postponed, ..self.summary(Covered::States(explored)) })
+    }
+
+    /// Runs the bounded search from the initial states, and then from the survey's starts.
+    fn explore_graphs(
+        &self,
+        hosting: Hosting,
+        mut survey: Option<Result<Survey<X>, Undecided>>,
+    ) -> Result<(Bounded, u64), CheckError> {
+        let starts = survey.as_mut().and_then(|it| it.as_mut().ok());
+        let (mut bounded, unwitnessed) = self.explore_bounded(hosting, starts)?;
+        bounded.prefixes = match survey.filter(|_| bounded.has_dropped) {
+            Some(Ok(survey)) => self.explore_starts(survey, &mut bounded)?,
+            Some(Err(why)) => Prefixes::GaveUp(why.to_string()),
+            None => Prefixes::Bounded,
+        };
+        Ok((bounded, unwitnessed))
     }
 
     fn explore_unbounded(&self, hosting: Hosting) -> Result<Unbounded, CheckError> {
-        if !hosting.loss || hosting.in_flight.is_some() || self.safety_names().next().is_none() {
+        let is_needed = self.safety_names().chain(self.random_names()).next().is_some();
+        if hosting.in_flight.is_some() || !is_needed {
             return Ok(Unbounded::NotTried);
         }
+        self.search_safety(hosting)
+    }
+
+    fn search_safety(&self, hosting: Hosting) -> Result<Unbounded, CheckError> {
         let world = self.world(hosting)?;
         let mut properties = SafetyProperties::new(self.world_properties());
         match world.engine().search_unbounded(&mut properties, self.limits) {
@@ -96,9 +155,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }
             Ok(Verdict::Violated(violation)) => Err(self.refutation(&world, violation, None)?),
             Err(Undecided::World(WorldError::OrderMatters { .. })) if hosting.lazy_views => {
-                self.explore_unbounded(Hosting { lazy_views: false, ..hosting })
+                self.search_safety(Hosting { lazy_views: false, ..hosting })
             }
-            Err(why) => Ok(Unbounded::GaveUp(why)),
+            Err(why) => Ok(Unbounded::GaveUp { why, unwitnessed: properties.unwitnessed }),
         }
     }
 }

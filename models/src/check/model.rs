@@ -15,12 +15,13 @@ use super::{CheckError, ClusterCheck, Counterexample, within};
 use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{ExploreError, MAX_PROPERTIES, Property, Report};
 use crate::linearizability::HistoryError;
+use crate::property::title;
 use crate::stateright::MAX_ASKED;
 use crate::world::hosted::{
     Call, Caller, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
     Violation,
 };
-use crate::world::{ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
+use crate::world::{Evidence, ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
 use crate::{ClusterState, ModelPeer};
 
 pub(super) type HostedWorld<X> = World<HostedNode<X>, Caller<X>>;
@@ -33,6 +34,8 @@ const BUILT_IN: usize = 5;
 const IS_LINEARIZABLE: usize = 1;
 const MAKES_REQUESTS: usize = 2;
 const ANSWERS_CALLS: usize = 3;
+/// The index of the user's first property.
+pub(super) const FIRST_OWN: usize = 4;
 
 /// The name under which the panic of a predicate is reported.
 pub(super) const NO_PANIC: &str = "no predicate panics";
@@ -89,7 +92,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     pub(super) fn world_properties(&self) -> Vec<HostedProperty<X>> {
         let (requests, calls) = (self.requests.len() as u32, self.calls.operations.len());
         let histories = self.calls.specification.is_some().then(|| Histories::new(&self.calls));
-        let built_in: [HostedProperty<X>; _] = [
+        let built_in: [HostedProperty<X>; FIRST_OWN] = [
             Property::new("the protocol keeps the rules of hosting", Always, |at| {
                 misbehavior(at).is_none()
             }),
@@ -157,11 +160,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }
             _ => (name, world.look(last, misbehavior)),
         };
-        let report = Report::of_violation(world.engine(), property, &states)?;
-        let trace = world.engine().render(&states, None, &trace_title(property))?.trace;
-        Ok(CheckError::Violated(
-            Counterexample { property, report, misbehavior, seed, trace }.into(),
-        ))
+        let listing = world.engine().listing_through(&states, None, Evidence::Counterexample)?;
+        let report = Report::of_violation(title(property, Always, false), listing);
+        let rendered = world.engine().render(&states, None, &trace_title(property))?;
+        Ok(Counterexample { misbehavior, seed, ..Counterexample::new(property, report, rendered) }
+            .into_error())
     }
 
     /// Whether the linearizability tester has given up on the history of a state.

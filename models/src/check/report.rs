@@ -1,5 +1,6 @@
 //! Why a check did not pass: its counterexamples and errors.
 
+use std::cell::Cell;
 use std::fmt;
 
 use crate::explore::{ExploreError, Report};
@@ -7,7 +8,7 @@ use crate::linearizability::HistoryError;
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted::Failure;
-use crate::world::ExecutionError;
+use crate::world::{ExecutionError, RenderedExecution};
 
 /// A run of the model that fails. Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,6 +22,14 @@ pub struct Counterexample {
 }
 
 impl Counterexample {
+    pub(super) fn new(property: &'static str, report: Report, run: RenderedExecution) -> Self {
+        Self { property, report, misbehavior: None, seed: None, trace: run.trace }
+    }
+
+    pub(super) fn into_error(self) -> CheckError {
+        CheckError::Violated(self.into())
+    }
+
     /// The recorded steps of the run, for [`ClusterCheck::replay`](super::ClusterCheck::replay).
     #[must_use]
     pub fn trace(&self) -> &[u8] {
@@ -53,7 +62,7 @@ pub enum CheckError {
     #[error(
         "✗ sometimes: {0}\n  it never held while all nodes were running; if it should, add requests, \
          messages in flight or seeds, or widen any `bound`\n  \
-         note: `explore` searches only a bounded network if `in_flight` or `loss(false)` is set, \
+         note: `explore` searches only a bounded network if `in_flight` is set, \
          or if its unbounded search gives up; then try a larger `in_flight`, or `sample`"
     )]
     NeverHeld(&'static str),
@@ -139,22 +148,74 @@ pub enum CheckError {
     /// The range of seeds for `sample` is empty.
     #[error("`sample` needs at least one seed; pass a range such as `0..1000`")]
     NoSeeds,
+    /// The search could neither prove nor refute a liveness property.
+    #[error(
+        "`{property}` is undecided: {reason}\n  \
+         help: use fewer nodes, requests or restarts; raise `limits`; or test it with `stress`"
+    )]
+    #[non_exhaustive]
+    Undecided {
+        /// The name of the property.
+        property: &'static str,
+        /// Why the search has ended.
+        reason: String,
+    },
+    /// The named property assumes random scheduling, which is checked only in a network that can
+    /// lose messages and has no bound.
+    #[error(
+        "`{0}` assumes random scheduling, which needs a lossy network without a bound; \
+         check it without `loss(false)` and `in_flight`"
+    )]
+    NeedsLossyNetwork(&'static str),
+}
+
+/// The kinds of the stated properties that a search was to decide.
+#[derive(Clone, Copy, Default)]
+pub(super) struct OpenKinds {
+    pub(super) invariants: bool,
+    /// Invariants or `sometimes` properties.
+    pub(super) safety: bool,
+    pub(super) liveness: bool,
+}
+
+thread_local! {
+    /// The error of this thread's latest failed search, and what that search has left open. Adding
+    /// a field to [`CheckError::Explore`] would be a breaking change.
+    static LEFT_OPEN: Cell<Option<(ExploreError, OpenKinds)>> = const { Cell::new(None) };
+}
+
+impl OpenKinds {
+    /// Makes the error's advice fit these kinds of properties.
+    pub(super) fn attach_to(self, error: &CheckError) {
+        if let CheckError::Explore(error) = error {
+            LEFT_OPEN.set(Some((*error, self)));
+        }
+    }
 }
 
 /// Formats an exploration error. If a limit was reached, adds the depth that was covered, and
 /// advice on how to make the check smaller.
 fn with_advice(error: ExploreError) -> String {
     let ExploreError::Incomplete { states, limit, .. } = error else { return error.to_string() };
-    let covered = error.depth().map(|depth| {
+    let open = LEFT_OPEN.get().filter(|it| it.0 == error).map(|it| it.1).unwrap_or_default();
+    let mut text =
+        format!("incomplete: {states} states were found when the limit of {limit} was hit");
+    if let Some(depth) = error.depth().filter(|_| open.invariants) {
         let steps = count(depth, "step");
-        format!("\n  no invariant fails in runs of up to {steps}, within the bound `in_flight`")
-    });
-    format!(
-        "incomplete: {states} states were found when the limit of {limit} was hit{}\n  \
-         help: cap a counter that only grows with `bound`; use fewer nodes, requests or restarts; \
-         check liveness apart, with `in_flight(1)`; raise `limits`; or take random walks with `sample`",
-        covered.unwrap_or_default()
-    )
+        text += &format!(
+            "\n  no invariant fails in runs of up to {steps}, within the bound `in_flight`"
+        );
+    }
+    text += "\n  help: use fewer nodes, requests or restarts, or raise `limits`";
+    if open.safety {
+        text += "\n  help: for safety, cap a counter that only grows with `bound`, \
+                 or take random walks with `sample`";
+    }
+    if open.liveness {
+        text +=
+            "\n  help: for liveness, try `in_flight(1)`, `eventually_always_if_random` or `stress`";
+    }
+    text
 }
 
 impl From<ExploreError> for CheckError {

@@ -1,11 +1,15 @@
 //! The summary of a successful check: what it covered, and under which bounds its verdicts hold.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted;
 use crate::world::hosted::{Hosting, WalkCounts};
+
+const POSTPONED: &str =
+    "which other events can keep postponing; use `stress` to test it with real durations";
 
 /// The summary of a successful check. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,12 +18,15 @@ pub struct Summary {
     pub(super) titles: Vec<String>,
     /// The names of the `always` and `sometimes` properties.
     pub(super) safety: Vec<&'static str>,
-    /// The names of the liveness properties.
-    pub(super) liveness: Vec<&'static str>,
-    /// The names of all properties except the `sometimes` ones. They make a claim about all runs,
-    /// so a bounded search may miss a violation. A `sometimes` property needs only one run as
-    /// proof.
-    pub(super) universal: Vec<&'static str>,
+    /// The names of the `always` properties. A bounded search may miss their violation, whereas a
+    /// `sometimes` property needs only one run as proof.
+    pub(super) invariants: Vec<&'static str>,
+    /// The names of the liveness properties that must hold under every fair scheduler.
+    pub(super) fair: Vec<&'static str>,
+    /// The names of the liveness properties that assume a random scheduler.
+    pub(super) random: Vec<&'static str>,
+    /// The timers that other events can postpone, and on which the `random` properties may rely.
+    pub(super) postponed: Vec<String>,
     /// The names of the user's bounds on node states.
     pub(super) bounds: Vec<&'static str>,
     pub(super) requests: usize,
@@ -61,6 +68,21 @@ pub(super) struct Bounded {
     pub(super) has_dropped: bool,
     /// The `sometimes` properties that never hold under this bound.
     pub(super) never_held: Vec<&'static str>,
+    pub(super) prefixes: Prefixes,
+    /// Pairs of a liveness property and a timer that it relies on, although other events can
+    /// postpone that timer for ever.
+    pub(super) postponed: BTreeSet<(&'static str, String)>,
+}
+
+/// How the runs can begin for which liveness was checked.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Prefixes {
+    /// Runs stay within the bound from their beginning.
+    Bounded,
+    /// Runs can have any number of messages in flight, up to a moment at which the network is empty.
+    Unbounded,
+    /// Like `Bounded`, because the search of the other runs gave up for this reason.
+    GaveUp(String),
 }
 
 impl Summary {
@@ -100,10 +122,10 @@ impl Summary {
                 write!(
                     f,
                     "{bounded}\n  for {}, {UNBOUNDED}: {states} states",
-                    quoted(&self.safety)
+                    quoted(&[&self.safety[..], &self.random].concat())
                 )?;
                 self.write_faults(f, *has_messages)?;
-                bounded.write_notes(f, &self.liveness)
+                bounded.write_notes(f, &[], &self.fair)
             }
             Explored::Bounded { bounded, gave_up } => {
                 write!(f, "{bounded}")?;
@@ -111,9 +133,24 @@ impl Summary {
                 if let Some(why) = gave_up {
                     write!(f, "\n  note: the search without a bound gave up, because {why}")?;
                 }
-                bounded.write_notes(f, &self.universal)
+                bounded.write_notes(f, &self.invariants, &self.fair)
             }
         }
+    }
+
+    fn write_premise(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.random.is_empty() {
+            return Ok(());
+        }
+        let names = quoted(&self.random);
+        write!(
+            f,
+            "\n  premise of {names}: timers, deliveries and losses occur in random order, \
+             and the network becomes empty again and again"
+        )?;
+        self.postponed.iter().try_for_each(|timer| {
+            write!(f, "\n  note: {names} may rely on the timer `{timer}`, {POSTPONED}")
+        })
     }
 
     fn write_faults(&self, f: &mut fmt::Formatter<'_>, has_messages: bool) -> fmt::Result {
@@ -150,7 +187,7 @@ impl Summary {
         ];
         write!(f, "\n  with: {}", faults.join(", "))?;
         write_list(f, "only while", &self.bounds)?;
-        write_list(f, "not checked", &self.liveness)?;
+        write_list(f, "not checked", &[&self.fair[..], &self.random].concat())?;
         if counts.dropped > 0 {
             write!(f, "\n  note: `in_flight` has dropped {}", count(counts.dropped, "message"))?;
         }
@@ -159,11 +196,35 @@ impl Summary {
 }
 
 impl Bounded {
-    /// Warns if the bound dropped messages, which weakens the verdicts on the `affected`
-    /// properties.
-    fn write_notes(&self, f: &mut fmt::Formatter<'_>, affected: &[&str]) -> fmt::Result {
+    /// Says what the verdicts on these properties rest on.
+    fn write_notes(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        invariants: &[&str],
+        liveness: &[&str],
+    ) -> fmt::Result {
+        let mut affected = invariants.to_vec();
+        match &self.prefixes {
+            Prefixes::Unbounded => write!(
+                f,
+                "\n  scope of {}: any number of messages in flight, then an empty network, then at most {}",
+                quoted(liveness),
+                self.in_flight
+            )?,
+            Prefixes::GaveUp(why) => {
+                write!(
+                    f,
+                    "\n  note: the search for liveness beyond the bound gave up, because {why}"
+                )?;
+                affected.extend(liveness);
+            }
+            Prefixes::Bounded => affected.extend(liveness),
+        }
+        for (name, timer) in &self.postponed {
+            write!(f, "\n  note: `{name}` relies on the timer `{timer}`, {POSTPONED}")?;
+        }
         if self.has_dropped && !affected.is_empty() {
-            let names = quoted(affected);
+            let names = quoted(&affected);
             write!(
                 f,
                 "\n  note: the bound `in_flight` has dropped messages; {names} may fail with more"
@@ -196,7 +257,10 @@ impl fmt::Display for Summary {
         };
         write!(f, "  {nodes} nodes{storage}, {load}{order}, ")?;
         match &self.covered {
-            Covered::States(explored) => self.write_explored(f, explored),
+            Covered::States(explored) => {
+                self.write_explored(f, explored)?;
+                self.write_premise(f)
+            }
             Covered::Walks(counts) => self.write_walks(f, counts),
             #[cfg(feature = "stress")]
             Covered::Runs { runs, observed } => {

@@ -14,6 +14,7 @@ mod cycle;
 mod fairness;
 mod limits;
 mod liveness;
+mod postponing;
 mod quotient;
 mod report;
 mod runs;
@@ -33,7 +34,6 @@ pub use report::Report;
 #[doc(hidden)]
 pub use self::PropertyKind as Notion;
 
-use crate::ModelPeer;
 use crate::graph::{Builder, Entry, StateStore};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
@@ -41,6 +41,7 @@ use crate::world::{
     Application, Engine, Execution, ExecutionError, IdleTimers, RenderedExecution, Story,
     Successors, World, WorldError,
 };
+use crate::{ModelPeer, Weight};
 use fairness::Fairness;
 use quotient::ClassMarks;
 
@@ -151,7 +152,8 @@ impl Exploration {
         engine.render(&self.classes(run), run.back_to, title).map(Some)
     }
 
-    fn classes(&self, run: &Run) -> Vec<&[u8]> {
+    /// The encoded states of a run.
+    pub(crate) fn classes(&self, run: &Run) -> Vec<&[u8]> {
         run.states.iter().map(|&state| self.graph.state(state)).collect()
     }
 
@@ -188,10 +190,13 @@ pub fn explore<X: Protocol<ModelPeer>, A: Application<X>>(
     properties: &[Property<X, A>],
     limits: Limits,
 ) -> Result<Exploration, ExploreError> {
+    explore_watched(world, properties, limits, &mut print_progress(limits))
+}
+
+/// A watcher that prints the progress, if standard error is a terminal.
+pub(crate) fn print_progress(limits: Limits) -> impl FnMut(Progress) {
     let mut lines = ProgressPrinter::on_terminal();
-    explore_watched(world, properties, limits, &mut |progress| {
-        lines.print(&format_args!("{progress}; the limits are {limits}"));
-    })
+    move |progress| lines.print(&format_args!("{progress}; the limits are {limits}"))
 }
 
 /// Explores like [`explore`], and calls `watch` with the progress every [`WATCH_EVERY`] states.
@@ -204,11 +209,24 @@ pub fn explore_watched<X: Protocol<ModelPeer>, A: Application<X>>(
     limits: Limits,
     watch: &mut dyn FnMut(Progress),
 ) -> Result<Exploration, ExploreError> {
+    explore_from(world, None, properties, limits, watch)
+}
+
+/// Explores like [`explore_watched`]. If `starts` is given, these encoded states replace the
+/// initial states, and the probabilities in the graph's [`first`](Graph::first) mean nothing.
+pub(crate) fn explore_from<X: Protocol<ModelPeer>, A: Application<X>>(
+    world: &World<X, A>,
+    starts: Option<&[Vec<u8>]>,
+    properties: &[Property<X, A>],
+    limits: Limits,
+    watch: &mut dyn FnMut(Progress),
+) -> Result<Exploration, ExploreError> {
     let marks =
         |state: &[u8]| world.judge(state, properties.iter().map(|property| &property.holds));
     let (engine, infos) = (world.engine(), &PropertyInfo::by(properties)[..]);
     let holds = &|state: &[u8], index: usize| world.look(state, &properties[index].holds);
-    let query = Query { engine, properties: infos, marks: &marks, holds, may_end_early: true };
+    let query =
+        Query { engine, properties: infos, marks: &marks, holds, starts, may_end_early: true };
     search(&query, limits, watch)
 }
 
@@ -220,6 +238,8 @@ pub(crate) struct Query<'a> {
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
     /// Evaluates only the predicate with the given index in an encoded state.
     pub(crate) holds: &'a dyn Fn(&[u8], usize) -> bool,
+    /// The encoded states at which the search begins, instead of the world's initial states.
+    pub(crate) starts: Option<&'a [Vec<u8>]>,
     /// Decides what happens if a limit is hit after an invariant was found violated. If true, the
     /// search returns that violation. If false, it returns the limit's error.
     pub(crate) may_end_early: bool,
@@ -252,7 +272,10 @@ pub(crate) fn search(
     if query.engine.is_symmetric() && needs_names {
         return Err(ExploreError::FairnessByName);
     }
-    let mut search = Search::new(query).begin()?;
+    let mut search = match query.starts {
+        Some(starts) => Search::new(query).begin_at(starts)?,
+        None => Search::new(query).begin()?,
+    };
     while search.current < search.states.len() {
         if let Some(index) = search.refuted.filter(|_| limits.first_refutation) {
             return search.refutation(index);
@@ -316,6 +339,15 @@ impl<'a> Search<'a> {
             }
             quotient::merge(&mut outcomes)?;
             outcomes.iter().for_each(|(number, weight)| self.graph.add_first(*number, *weight));
+        }
+        self.next_level = self.states.len();
+        Ok(self)
+    }
+
+    fn begin_at(mut self, starts: &[Vec<u8>]) -> Result<Self, ExploreError> {
+        for state in starts {
+            let number = self.visit(state, None)?;
+            self.graph.add_first(number, Weight::ONE);
         }
         self.next_level = self.states.len();
         Ok(self)

@@ -107,7 +107,8 @@ impl ErasedModel {
         let marks = |state: &[u8]| self.engine.marks(state, &self.tests);
         let (engine, properties) = (&self.engine, &self.properties[..]);
         let holds = &|state: &[u8], index| self.engine.passes(state, &self.tests, index);
-        let query = Query { engine, properties, marks: &marks, holds, may_end_early: false };
+        let query =
+            Query { engine, properties, marks: &marks, holds, starts: None, may_end_early: false };
         search(&query, limits, watch)
     }
 

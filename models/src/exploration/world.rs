@@ -297,6 +297,11 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         &self.engine
     }
 
+    /// This world with a fork of its engine, such as [`Engine::dropping_above`].
+    pub(crate) fn with_engine(&self, engine: Engine) -> Self {
+        Self { engine: engine.into(), lives: self.lives.clone(), application: PhantomData }
+    }
+
     /// Erases the types of predicates, for the engine.
     pub(crate) fn tests(predicates: impl Iterator<Item = Predicate<X, A>>) -> Tests {
         Tests(mapped(predicates, Self::test).into())

@@ -1,12 +1,16 @@
 //! `ClusterCheck`: the hosted world, and the same checks on complete nodes.
 
+mod ben_or;
 mod calls;
+mod commit;
 mod consensus;
 mod convergence;
+mod delta;
 mod election;
 mod host;
 mod paxos;
 mod random_protocols;
+mod scheduling;
 mod unbounded;
 
 use rumormill_core::Protocol;

@@ -37,17 +37,25 @@ pub(super) struct Fairness<'a> {
     pub(super) graph: &'a Graph,
     /// The world of the graph, if the rules against starvation apply.
     fair_world: Option<&'a Engine>,
+    /// Whether a timer need not fire if other events postpone it again and again.
+    allows_postponing: bool,
 }
 
 impl<'a> Fairness<'a> {
     /// The fairness that the world was built with.
     pub(super) fn of(graph: &'a Graph, world: &'a Engine) -> Self {
-        Self { graph, fair_world: world.is_fair().then_some(world) }
+        Self { graph, fair_world: world.is_fair().then_some(world), allows_postponing: false }
     }
 
     /// Applies the rules against starvation, even if the world was not built as fair.
     pub(super) fn without_starvation(graph: &'a Graph, world: &'a Engine) -> Self {
-        Self { graph, fair_world: Some(world) }
+        Self { graph, fair_world: Some(world), allows_postponing: false }
+    }
+
+    /// Weakens the fairness of timers: a timer need not fire if other events set it anew or cancel
+    /// it again and again.
+    pub(super) fn allowing_postponing(self) -> Self {
+        Self { allows_postponing: true, ..self }
     }
 
     /// Whether a fair run can end in the state. Normally, this requires that no action is enabled.
@@ -96,11 +104,23 @@ impl<'a> Fairness<'a> {
 
     /// The constraints that are taken by a choice that stays in the component.
     pub(super) fn served(self, component: &[u32]) -> HashSet<u32> {
-        let (graph, members) = (self.graph, component.iter().collect::<HashSet<_>>());
-        let stays =
-            |&choice: &usize| graph.targets_of(choice).iter().all(|it| members.contains(it));
-        let choices = component.iter().flat_map(|&state| graph.choices_of(state));
-        choices.filter(stays).filter_map(|choice| graph.claim_of(choice)).collect()
+        let graph = self.graph;
+        let members: HashSet<_> = component.iter().collect();
+        let stays = |&choice: &usize| {
+            graph.can_recur(choice)
+                && graph.targets_of(choice).iter().all(|it| members.contains(it))
+        };
+        let mut served = HashSet::new();
+        for &state in component {
+            served
+                .extend(graph.choices_of(state).filter(stays).filter_map(|it| graph.claim_of(it)));
+            if let Some(world) = self.fair_world.filter(|_| self.allows_postponing) {
+                let choices = graph.choices_of(state).zip(world.postponed(graph.state(state)));
+                let timers = choices.filter(|it| stays(&it.0)).flat_map(|it| it.1);
+                served.extend(timers.filter_map(|it| graph.number_of(it)));
+            }
+        }
+        served
     }
 
     /// The constraints that count as enabled in the state.
@@ -134,7 +154,7 @@ impl<'a> Fairness<'a> {
     /// timer waits for. This searches from the states `from` for a state that enables the event.
     /// The path must inject no fault, and the timer must stay armed along it.
     fn can_take(self, constraint: u32, from: &[u32]) -> bool {
-        let Self { graph, fair_world: Some(world) } = self else { return false };
+        let Self { graph, fair_world: Some(world), .. } = self else { return false };
         let mut queue: VecDeque<u32> = from.iter().copied().collect();
         let mut visited: HashSet<u32> = from.iter().copied().collect();
         let is_scheduled = |&choice: &usize| {

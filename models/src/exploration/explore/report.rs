@@ -7,7 +7,7 @@ use rumormill_core::Protocol;
 
 use super::fairness::Fairness;
 use super::liveness::check_property;
-use super::{Exploration, PropertyKind, Verdict};
+use super::{Exploration, Verdict};
 use crate::ModelPeer;
 use crate::property::title;
 use crate::world::{Application, Engine, Evidence, ExecutionError, Listing, World};
@@ -18,29 +18,16 @@ use crate::world::{Application, Engine, Evidence, ExecutionError, Listing, World
 /// Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
-    verdict: Verdict,
-    /// Whether the property is an "eventually always" property.
-    must_last: bool,
-    listing: Listing,
+    holds: bool,
+    /// The kind and the name of the property.
+    pub(crate) title: String,
+    pub(crate) listing: Listing,
 }
 
 impl Report {
-    /// Describes a run through these encoded states, the last of which violates an invariant.
-    pub(crate) fn of_violation(
-        engine: &Engine,
-        property: &'static str,
-        states: &[&[u8]],
-    ) -> Result<Self, ExecutionError> {
-        Ok(Self {
-            verdict: Verdict {
-                property,
-                notion: PropertyKind::Always,
-                holds: false,
-                evidence: None,
-            },
-            must_last: false,
-            listing: engine.listing_through(states, None, Evidence::Counterexample)?,
-        })
+    /// The report of a property that fails in the listed run.
+    pub(crate) fn of_violation(title: String, listing: Listing) -> Self {
+        Self { holds: false, title, listing }
     }
 }
 
@@ -76,7 +63,8 @@ impl Exploration {
                 None => list(&verdict, Evidence::Counterexample),
             }
         }?;
-        Ok(Report { must_last: self.must_last(&verdict), verdict, listing })
+        let title = title(verdict.property, verdict.notion, self.must_last(&verdict));
+        Ok(Report { holds: verdict.holds, title, listing })
     }
 
     fn must_last(&self, verdict: &Verdict) -> bool {
@@ -101,8 +89,7 @@ impl Exploration {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Verdict { property, notion, holds, .. } = self.verdict;
-        write!(f, "{} {}", if holds { "✓" } else { "✗" }, title(property, notion, self.must_last))?;
+        write!(f, "{} {}", if self.holds { "✓" } else { "✗" }, self.title)?;
         self.listing.fmt(f)
     }
 }

@@ -119,7 +119,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             asked,
             messages,
         );
-        let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(typed)));
+        let steps: Arc<Mutex<Steps>> = Arc::new(Mutex::new(Steps::new(typed)));
         let engine = Arc::new(Engine::new(rules, stop.map(World::test), steps));
         Ok(World { engine, lives, application: PhantomData })
     }

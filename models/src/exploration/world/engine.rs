@@ -34,13 +34,18 @@ impl Tests {
 pub struct Engine {
     pub(super) rules: Rules,
     /// The predicate of terminal states.
-    pub(super) stop: Option<Box<Test>>,
-    steps: Box<Mutex<Steps>>,
+    pub(super) stop: Option<Arc<Test>>,
+    steps: Arc<Mutex<Steps>>,
 }
 
 impl Engine {
-    pub(super) fn new(rules: Rules, stop: Option<Box<Test>>, steps: Box<Mutex<Steps>>) -> Self {
-        Self { rules, stop, steps }
+    pub(super) fn new(rules: Rules, stop: Option<Box<Test>>, steps: Arc<Mutex<Steps>>) -> Self {
+        Self { rules, stop: stop.map(Arc::from), steps }
+    }
+
+    /// A copy that shares this engine's interned values, so that each understands the other's states.
+    pub(super) fn fork(&self) -> Self {
+        Self { rules: self.rules.clone(), stop: self.stop.clone(), steps: self.steps.clone() }
     }
 
     pub(super) fn steps(&self) -> MutexGuard<'_, Steps> {

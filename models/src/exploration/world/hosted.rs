@@ -27,13 +27,16 @@
 //!
 //! - The general explorer builds the state graph from the actions in [`moves`]. It needs a bound on
 //!   the messages in flight.
-//! - [`unbounded`] needs no such bound, but checks only safety properties.
+//! - [`unbounded`] needs no such bound, but decides only which node states are reachable.
+//!   [`convergence`] applies it to liveness properties.
 //! - [`random_walk`] samples worlds that are too large to search exhaustively.
 
 mod calls;
+mod convergence;
 pub(crate) mod detector;
 mod environment;
 mod moves;
+mod network;
 mod node;
 mod random_walk;
 mod safety;
@@ -43,6 +46,7 @@ mod variants;
 use rumormill_core::{Neighborhood, Node, Protocol};
 
 pub(crate) use calls::{Call, Caller, MAX_CALLS};
+pub(crate) use convergence::{Convergence, Divergence, Ending, Refutation};
 pub(super) use detector::PeerList;
 pub(crate) use node::{HostedNode, Input, note_contact, take_reads_view};
 pub(crate) use random_walk::WalkCounts;

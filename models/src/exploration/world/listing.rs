@@ -10,8 +10,10 @@ use std::fmt;
 use super::caveats::{USE_FAIRNESS, dropped_messages, starved_timers};
 use super::difference::changed_fields;
 use super::explain::InternedStep;
+use super::machines::Value;
 use super::reconstruct::{IdleTimers, InternedExecution};
 use super::render::lines;
+use super::state::Flight;
 use super::{Engine, ExecutionError, Fault, State, WorldError};
 use crate::cluster_property::state_lines;
 
@@ -39,6 +41,8 @@ pub(crate) enum Evidence {
     FairCounterexample,
     /// The violation of a property that holds in the fair world.
     Starvation,
+    /// A run to a state from which the nodes cannot converge.
+    Trap,
 }
 
 const HOLDS_IF_FAIR: &str = "  help: the property fails only if a message, a timer or a request is \
@@ -47,6 +51,8 @@ const RAISE_BOUND: &str = "  help: this may be no bug of the protocol; raise `in
 const NEVER_QUIET: &str = "  help: timers wait for messages that never cease; if that is intended, \
     use `Scheduler::Asynchronous`";
 const AT_REST: &str = "  note: the run can end here: all views are right, and no timer is armed";
+const TRAPPED: &str = "  note: from here on, unless another fault occurs, no run reaches a state in \
+    which the predicate is sure to stay true";
 
 impl Engine {
     /// Builds the listing of a run, with its caveats. `classes` are the run's states as the search
@@ -60,10 +66,15 @@ impl Engine {
     ) -> Result<Listing, ExecutionError> {
         let execution = self.execution_through(classes, back_to, IdleTimers::All)?;
         let mut notes = self.caveats(&execution, evidence)?;
-        if self.is_hosted() {
+        if let Some(hosting) = self.rules.hosting {
             notes.extend(self.moved_nodes(&execution.end));
-            if evidence == Evidence::FairCounterexample && back_to.is_none() {
-                notes.push(AT_REST.into());
+            match evidence {
+                Evidence::FairCounterexample if back_to.is_none() => notes.push(AT_REST.into()),
+                Evidence::Trap => notes.push(TRAPPED.into()),
+                Evidence::Counterexample if !hosting.loss => {
+                    notes.extend(execution.end.flights.iter().map(|it| self.still_in_flight(*it)));
+                }
+                _ => {}
             }
         }
         Ok(Listing { notes, ..self.listing(&execution)? })
@@ -83,6 +94,11 @@ impl Engine {
             states: self.states(&execution.end),
             notes: Vec::new(),
         })
+    }
+
+    fn still_in_flight(&self, Flight { from, to, message, .. }: Flight) -> String {
+        let message = self.steps().machines.show(Value::Message(message));
+        format!("  still in flight from {from} to {to}: {message}")
     }
 
     fn caveats(

@@ -41,6 +41,11 @@ pub(super) trait Machines: Any + Send {
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError>;
 
+    /// The interned keys of the armed timers that the latest call of [`outcomes`](Self::outcomes) has
+    /// set anew or cancelled in every outcome. Only hosted nodes report them, and only for a message
+    /// or another timer.
+    fn take_postponed(&mut self) -> Vec<u32>;
+
     /// Runs the step once, with draws from `random`.
     fn outcome(
         &mut self,
@@ -78,6 +83,9 @@ pub(super) trait Machines: Any + Send {
 
     /// The value as [`Debug`](std::fmt::Debug) shows it.
     fn show(&self, value: Value) -> String;
+
+    /// A timer key as [`Debug`](std::fmt::Debug) shows it.
+    fn show_timer(&self, timer: u32) -> String;
 
     /// What a counterexample shows of a local state.
     fn parts(&self, local: u32) -> LocalParts<'_>;

@@ -48,14 +48,34 @@ impl Engine {
     /// running node has yet to be made.
     ///
     /// In a hosted world, it is also the case while a node has never started, or a view is wrong.
+    /// A hosted run that `stop` has cut short is not over either.
     pub(crate) fn is_unsettled(&self, state: &[u8]) -> bool {
         let (state, steps) = (self.decoded(state), self.steps());
         if let Some(hosting) = &self.rules.hosting {
-            return !hosting.is_settled(&self.rules, &steps, &state);
+            let is_cut_short = self.stop.as_ref().is_some_and(|it| it(&steps.machines, &state));
+            return is_cut_short || !hosting.is_settled(&self.rules, &steps, &state);
         }
         self.rules.requests.iter().enumerate().any(|(index, node)| {
             state.issued >> index & 1 == 0 && steps.summary(state.locals[node.index()]).alive
         })
+    }
+
+    /// For each action of a state of a hosted world, the timers that the action *postpones*: it
+    /// sets them anew or cancels them, before they have fired.
+    pub(crate) fn postponed(&self, state: &[u8]) -> Vec<Vec<FairnessConstraint>> {
+        let Some(hosting) = &self.rules.hosting else { return Vec::new() };
+        let postponed = hosting.postponed(&self.rules, &mut self.steps(), &self.decoded(state));
+        postponed.expect("the state was expanded before, so its steps are cached")
+    }
+
+    /// The interned keys of the timers that any step so far has [postponed](Self::postponed).
+    pub(crate) fn ever_postponed(&self) -> Vec<u32> {
+        self.steps().ever_postponed.iter().copied().collect()
+    }
+
+    /// An interned timer key, as `Debug` prints it.
+    pub(crate) fn show_timer(&self, timer: u32) -> String {
+        self.steps().machines.show_timer(timer)
     }
 
     /// Whether a transition spends from a budget of faults.

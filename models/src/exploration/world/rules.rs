@@ -10,6 +10,7 @@ use crate::ModelPeer;
 use crate::peer::LAST_INDEX;
 
 /// The rules of a world. Fields without a comment are explained at [`Setting`](super::Setting).
+#[derive(Clone)]
 pub(super) struct Rules {
     /// The first incarnation of each node.
     pub(super) group: Vec<ModelPeer>,

@@ -7,6 +7,7 @@
 //! A *hosted* node models a cluster member that runs a user's protocol. It gets its *view* of the
 //! running peers from a modelled failure detector.
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -79,6 +80,8 @@ pub(crate) struct Outcomes {
     /// Whether a hosted node may have read its view in at least one outcome. If not, the step need
     /// not be tried with other views.
     pub(super) reads_view: bool,
+    /// See [`Machines::take_postponed`].
+    pub(super) postponed: Box<[u32]>,
 }
 
 impl Deref for Outcomes {
@@ -134,13 +137,24 @@ pub(super) struct Steps<M: ?Sized = dyn Machines> {
     pub(super) tally: Tally,
     /// How often a partition began.
     pub(super) partitions: u64,
+    /// The union of [`Outcomes::postponed`] over all steps.
+    pub(super) ever_postponed: BTreeSet<u32>,
     pub(super) machines: M,
 }
 
 impl<M> Steps<M> {
     pub(super) fn new(machines: M) -> Self {
         let (indices, known, renamed, variants, tally) = Default::default();
-        Self { indices, known, renamed, variants, tally, partitions: 0, machines }
+        Self {
+            indices,
+            known,
+            renamed,
+            variants,
+            tally,
+            partitions: 0,
+            ever_postponed: BTreeSet::new(),
+            machines,
+        }
     }
 }
 
@@ -209,7 +223,10 @@ impl Steps {
         }
         let cost = Cost::of_step(&outcomes, rules.size()).ok_or(WorldError::Probability)?;
         let index = self.known.len();
-        self.known.push(Arc::new(Outcomes { list: outcomes, cost, reads_view: take_reads_view() }));
+        let reads_view = take_reads_view();
+        let postponed = self.machines.take_postponed().into_boxed_slice();
+        self.ever_postponed.extend(&postponed);
+        self.known.push(Arc::new(Outcomes { list: outcomes, cost, reads_view, postponed }));
         self.indices.insert((local, input), index as u32);
         if rules.has_classes() {
             self.renamed.unverified.push((local, input));

@@ -47,6 +47,7 @@ pub struct Class<'a> {
 pub(super) type Description<'a> = dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>, Unreadable> + 'a;
 
 /// Which nodes are interchangeable.
+#[derive(Clone)]
 pub(super) struct Symmetry {
     /// The *kind* of each node: the lowest index of a node that is interchangeable with it.
     kinds: Vec<u8>,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use num_traits::One;
 use rumormill_core::trace::{ReplayError, Replayed, Title, replay};
-use rumormill_core::{Change, Event, Neighborhood, Node, Protocol, Randomness};
+use rumormill_core::{Change, Effect, Event, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -64,6 +64,8 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     summaries: Vec<LocalSummary>,
     pub(super) messages: Interner<X::Message>,
     timers: Interner<X::Timer>,
+    /// See [`Machines::take_postponed`].
+    postponed: Vec<u32>,
     pub(super) views: Views,
     pub(super) asked_to_last: Cell<bool>,
 }
@@ -72,6 +74,21 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
 struct ExplainedOutcome<X: Protocol<ModelPeer>> {
     outcome: Outcome,
     handled: Vec<Handled<X>>,
+}
+
+impl<X: Protocol<ModelPeer>> ExplainedOutcome<X> {
+    /// Whether the step sets or cancels this timer, in response to a message or to another timer.
+    fn postpones(&self, key: &X::Timer) -> bool {
+        let Some(Handled { event, effects, .. }) = self.handled.first() else { return false };
+        let is_other_event = match event {
+            Event::Message { .. } => true,
+            Event::Timer(fired) => fired != key,
+            Event::Start | Event::Request(_) => false,
+        };
+        is_other_event && effects.iter().any(|effect| {
+            matches!(effect, Effect::Arm { timer, .. } | Effect::Disarm { timer } if timer == key)
+        })
+    }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
@@ -96,6 +113,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             summaries: Vec::new(),
             messages,
             timers: Interner::default(),
+            postponed: Vec::new(),
             views: Views::default(),
             asked_to_last: Cell::new(false),
         }
@@ -260,7 +278,19 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError> {
         let runs = self.run_all(local, input, tally)?;
+        if self.host.is_some() {
+            self.postponed.clear();
+            for armed in &self.summaries[local as usize].timers {
+                if runs.iter().all(|it| it.postpones(self.timers.value(armed.timer))) {
+                    self.postponed.push(armed.timer);
+                }
+            }
+        }
         Ok(mapped(runs, |explained| explained.outcome))
+    }
+
+    fn take_postponed(&mut self) -> Vec<u32> {
+        std::mem::take(&mut self.postponed)
     }
 
     fn outcome(
@@ -331,6 +361,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
             Value::Local(local) => format!("{:#?}", self.locals.value(local)),
             Value::Message(message) => format!("{:?}", self.messages.value(message)),
         }
+    }
+
+    fn show_timer(&self, timer: u32) -> String {
+        format!("{:?}", self.timers.value(timer))
     }
 
     fn parts(&self, local: u32) -> LocalParts<'_> {

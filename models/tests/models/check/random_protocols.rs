@@ -1,11 +1,14 @@
 //! A differential test: on random protocols and faults, the search without a bound must reach every combination of
 //! node states that the bounded world reaches. Where the bound drops nothing, it must report no other.
+//!
+//! For liveness, the default search is compared with a network that holds four messages.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use rumormill_core::{Change, Context, Durable, Never, Protocol, Randomness, Ticks};
+use rumormill_models::check::{CheckError, Summary};
 use rumormill_models::exact::seeded;
 use rumormill_models::explore::Limits;
 use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
@@ -17,7 +20,17 @@ struct Random {
     seed: u32,
     me: u8,
     watches_view: bool,
+    /// Whether a request also sends three messages to each neighbour.
+    sends_bursts: bool,
+    /// A bit that a timer flips for ever, so that the nodes are never stuck.
+    blink: Option<bool>,
     state: u8,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+enum Timer {
+    React,
+    Blink,
 }
 
 type Cx<'a> = Context<'a, ModelPeer, Random>;
@@ -46,8 +59,8 @@ impl Random {
             _ => {}
         }
         match dice.below(6) {
-            0 | 1 => context.set_timer(Ticks(1), ()),
-            2 => context.cancel_timer(()),
+            0 | 1 => context.set_timer(Ticks(1), Timer::React),
+            2 => context.cancel_timer(Timer::React),
             _ => {}
         }
     }
@@ -55,7 +68,7 @@ impl Random {
 
 impl Protocol<ModelPeer> for Random {
     type Message = u8;
-    type Timer = ();
+    type Timer = Timer;
     type Request = u8;
     type Notice = Never;
 
@@ -69,11 +82,17 @@ impl Protocol<ModelPeer> for Random {
         self.react(context, message, Some(from));
     }
 
-    fn on_timer(&mut self, context: &mut Cx<'_>, (): ()) {
-        self.react(context, 3, None);
+    fn on_timer(&mut self, context: &mut Cx<'_>, timer: Timer) {
+        if timer == Timer::React {
+            self.react(context, 3, None);
+        } else if let Some(bit) = &mut self.blink {
+            *bit = !*bit;
+            context.set_timer(Ticks(1), Timer::Blink);
+        }
     }
 
     fn on_start(&mut self, context: &mut Cx<'_>) {
+        self.on_timer(context, Timer::Blink);
         self.react(context, 4, Some(context.me()));
     }
 
@@ -85,6 +104,9 @@ impl Protocol<ModelPeer> for Random {
 
     fn on_request(&mut self, context: &mut Cx<'_>, request: u8) {
         self.react(context, 7 + request, None);
+        if self.sends_bursts {
+            (0..3).for_each(|message| context.send_to_all(message));
+        }
     }
 }
 
@@ -106,18 +128,25 @@ fn random_check(seed: u32) -> Check {
     let duplicates = dice.below(3) as u8;
     let mut one_in = |outcomes| dice.below(outcomes) == 0;
     let watches_view = one_in(4);
-    ClusterCheck::from_fn(move |me| Random { seed, me, watches_view, state: 0 })
-        .nodes(if restarts < 2 && one_in(3) { 3 } else { 2 })
-        .durable()
-        .requests([(0, 0), (one_in(2).into(), 1)])
-        .requests_in_order(one_in(2))
-        .restarts(restarts)
-        .duplicates(duplicates)
-        .new_addresses(restarts > 0 && one_in(3))
-        .disk_loss(one_in(3))
-        .cold_start(one_in(2))
-        .false_suspicions(!one_in(3))
-        .limits(Limits { states: 20_000, ..Limits::default() })
+    ClusterCheck::from_fn(move |me| Random {
+        seed,
+        me,
+        watches_view,
+        sends_bursts: false,
+        blink: None,
+        state: 0,
+    })
+    .nodes(if restarts < 2 && one_in(3) { 3 } else { 2 })
+    .durable()
+    .requests([(0, 0), (one_in(2).into(), 1)])
+    .requests_in_order(one_in(2))
+    .restarts(restarts)
+    .duplicates(duplicates)
+    .new_addresses(restarts > 0 && one_in(3))
+    .disk_loss(one_in(3))
+    .cold_start(one_in(2))
+    .false_suspicions(!one_in(3))
+    .limits(Limits { states: 20_000, ..Limits::default() })
 }
 
 fn observe(cluster: &ClusterState<'_, ModelPeer, Random>) -> Observation {
@@ -183,4 +212,109 @@ fn the_searches_agree_on_random_protocols() {
 #[ignore = "slow; `.ci/full slow` runs it"]
 fn the_searches_agree_on_many_random_protocols() {
     compare(30..330);
+}
+
+/// A smaller check than [`random_check`], whose protocol overfills a network of two messages.
+fn bursty_check(seed: u32, blinks: bool) -> Check {
+    let mut dice = seeded(seed.into());
+    let mut one_in = |outcomes| dice.below(outcomes) == 0;
+    let watches_view = one_in(8);
+    let node = move |me| {
+        let blink = blinks.then_some(false).filter(|_| me == 1);
+        Random { seed, me, watches_view, sends_bursts: true, blink, state: 0 }
+    };
+    ClusterCheck::from_fn(node)
+        .nodes(2)
+        .durable()
+        .request(0, 0)
+        .restarts(one_in(4).into())
+        .duplicates(one_in(3).into())
+        .cold_start(one_in(4))
+        .false_suspicions(one_in(2))
+        .limits(Limits { states: 4000, ..Limits::default() })
+}
+
+/// Whether the property holds; `None` at a limit, or if the protocol refuses its request.
+fn verdict(check: &Check, result: &Result<Summary, CheckError>) -> Option<bool> {
+    match result {
+        Ok(_) => Some(true),
+        Err(CheckError::Violated(run)) => {
+            check.replay(run.trace()).expect("it replays");
+            Some(false)
+        }
+        Err(CheckError::Explore(_) | CheckError::Undecided { .. } | CheckError::NoRoom) => None,
+        Err(error) => panic!("{error}"),
+    }
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    compared: u32,
+    /// The violations that need more than two messages in flight, but at most four.
+    hidden: u32,
+    /// The hidden violations that the default search misses.
+    missed: u32,
+    /// The missed violations whose summary says that the search gave up.
+    gave_up: u32,
+}
+
+impl Counts {
+    /// Compares the verdicts on the property that the nodes eventually avoid this observation.
+    fn compare(&mut self, seed: u32, base: &Check, avoided: Observation) {
+        let avoids = move |it: &ClusterState<'_, ModelPeer, Random>| observe(it) != avoided;
+        let decide = |check: Check| verdict(&check, &check.explore());
+        let check = base.clone().eventually_always("avoids", avoids.clone());
+        let with_four = check.clone().in_flight(4).explore();
+        let by_default = check.explore();
+        let (Some(expected), Some(holds)) =
+            (verdict(&check, &with_four), verdict(&check, &by_default))
+        else {
+            return;
+        };
+        self.compared += 1;
+
+        let random = decide(base.clone().eventually_always_if_random("avoids", avoids));
+        if with_four.is_ok_and(|it| it.covers_unbounded_network()) {
+            assert!(holds && random != Some(false), "seed {seed} invents a violation");
+            assert_ne!(decide(check.clone().loss(false)), Some(false), "seed {seed}, without loss");
+        }
+        if decide(check.in_flight(2)) == Some(false) {
+            assert!(!holds, "seed {seed} misses what two messages show");
+        } else if !expected {
+            self.hidden += 1;
+            self.missed += u32::from(holds);
+            self.gave_up +=
+                u32::from(by_default.is_ok_and(|it| it.to_string().contains("gave up")));
+        }
+    }
+}
+
+fn compare_liveness(seeds: Range<u32>, blinks: bool) -> Counts {
+    let mut counts = Counts::default();
+    for seed in seeds {
+        let check = bursty_check(seed, blinks);
+        let (with_two, _) = observations(check.clone().in_flight(2));
+        // Widening adds observations that no run has. They tempt the search to invent a violation.
+        let (unbounded, _) = observations(check.clone());
+        for avoided in unbounded.difference(&with_two).take(3).chain(with_two.last()) {
+            counts.compare(seed, &check, avoided.clone());
+        }
+    }
+    println!("{counts:?}");
+    counts
+}
+
+/// Blinking nodes are never stuck, so only the search from all reachable node states finds the hidden
+/// violations.
+#[test]
+fn the_default_search_finds_cycles_that_need_four_messages() {
+    let counts = compare_liveness(0..40, true);
+    assert!(counts.hidden > 0 && counts.missed == 0);
+}
+
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn the_verdicts_on_liveness_agree_on_many_random_protocols() {
+    let missed = [false, true].map(|blinks| compare_liveness(0..300, blinks).missed);
+    assert_eq!(missed, [0, 0]);
 }

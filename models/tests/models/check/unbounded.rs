@@ -120,6 +120,7 @@ fn counts_at_most(most: u32, orders: &[Order]) -> ClusterCheck<ModelPeer, Counte
 #[test]
 fn a_bug_that_needs_three_messages_in_flight_is_found() -> Result<(), CheckError> {
     refuted(lock(false), &["✗ always: exclusive"]);
+    refuted(lock(false).loss(false), &["✗ always: exclusive"]);
     assert!(lock(true).explore()?.covers_unbounded_network());
     Ok(())
 }
@@ -127,19 +128,16 @@ fn a_bug_that_needs_three_messages_in_flight_is_found() -> Result<(), CheckError
 #[test]
 fn a_summary_names_the_properties_for_which_the_bound_has_dropped_messages()
 -> Result<(), CheckError> {
-    for check in [lock(false).in_flight(2), lock(false).loss(false)] {
-        let summary = check.explore()?;
-        has_parts(summary.to_string(), &["has dropped messages; `exclusive` may fail"]);
-        assert!(!summary.covers_unbounded_network());
-    }
+    let summary = lock(false).in_flight(2).explore()?;
+    has_parts(summary.to_string(), &["has dropped messages; `exclusive` may fail"]);
+    assert!(!summary.covers_unbounded_network());
     let summary = lock(true).in_flight(20).explore()?;
     assert!(summary.covers_unbounded_network() && !summary.to_string().contains("dropped"));
 
     let mixed = counts_at_most(9, &[Order::Send(4)])
         .sometimes("four", |all| all.states().any(|it| it.received == 4))
         .eventually_always("live", |_| true);
-    let parts =
-        ["for `few`, `four`, any number", "messages; `live` may fail", "`four` never holds within"];
+    let parts = ["for `few`, `four`, any number", "scope of `live`", "`four` never holds within"];
     has_parts(mixed.explore()?.to_string(), &parts);
     Ok(())
 }
@@ -263,4 +261,45 @@ fn bounds_and_walks_that_would_show_nothing_are_errors() {
     for result in [live.sample(0..1), live.bound("all", |_| true).explore()] {
         assert_eq!(result, Err(CheckError::UndecidableLiveness("live")));
     }
+}
+
+#[test]
+fn a_search_for_liveness_that_gives_up_falls_back_and_says_so() -> Result<(), CheckError> {
+    let check = counts_at_most(30, &[Order::Send(20)]).eventually_always("live", |_| true);
+    let parts = ["liveness beyond the bound gave up", "`few`, `live` may fail with more"];
+    has_parts(check.explore()?.to_string(), &parts);
+    Ok(())
+}
+
+#[test]
+fn without_loss_the_default_bound_refutes_nothing() -> Result<(), CheckError> {
+    let check = |copies: u8| {
+        counts_at_most(u32::MAX, &[Order::Send(copies)])
+            .loss(false)
+            .eventually_always("all arrive", move |all| {
+                all.states().any(|it| it.received >= copies.into())
+            })
+    };
+    check(20).explore()?;
+    for check in [check(200), check(20).limits(Limits { states: 70, ..Limits::default() })] {
+        let error = check.explore().expect_err("too many messages");
+        assert_eq!(error.property(), None);
+        has_parts(error.to_string(), &["`all arrive` is undecided"]);
+    }
+    Ok(())
+}
+
+#[test]
+fn without_loss_the_fallback_delays_the_messages_that_it_has_dropped() {
+    // The search without a bound gives up on `few` before it tries a crash.
+    let check = counts_at_most(30, &[Order::Send(20)])
+        .loss(false)
+        .cold_start(false)
+        .restarts(1)
+        .always("none alone", |all| {
+            all.states().count() == 2 || all.states().all(|it| it.received == 0)
+        });
+    let text = refuted(check, &["✗ always: none alone"]);
+    assert_eq!(text.matches("still in flight").count(), 19);
+    assert!(!text.contains("dropped"));
 }

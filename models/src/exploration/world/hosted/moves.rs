@@ -16,7 +16,8 @@ use crate::world::explain::{Acted, InternedStep, ResolvedAction};
 use crate::world::state::Flight;
 use crate::world::steps::{Outcome, Steps};
 use crate::world::{
-    Action, Kind, MessageHandle, NodeInput, Partition, Rules, State, Successors, WorldError,
+    Action, FairnessConstraint, Kind, MessageHandle, NodeInput, Partition, Rules, State,
+    Successors, WorldError,
 };
 use crate::{ModelPeer, Weight};
 
@@ -96,6 +97,23 @@ impl Hosting {
             out.mistakes += usize::from(*is_mistake);
         }
         Ok(())
+    }
+
+    /// The timers that each action sets anew or cancels, in the order of [`expand`](Self::expand).
+    pub(in crate::exploration::world) fn postponed(
+        &self,
+        rules: &Rules,
+        steps: &mut Steps,
+        state: &State,
+    ) -> Result<Vec<Vec<FairnessConstraint>>, WorldError> {
+        let timers = |it: Move| match it.result {
+            Consequence::State(_) => Vec::new(),
+            Consequence::Step { node, variant, .. } => {
+                let keys = variant.outcomes.postponed.iter();
+                keys.map(|&timer| FairnessConstraint::Timer { node, timer }).collect()
+            }
+        };
+        Ok(Moves::of(self, rules, steps, state)?.list.into_iter().map(timers).collect())
     }
 
     /// Finds the first action that leads from `state` to `goal`, and returns its steps.

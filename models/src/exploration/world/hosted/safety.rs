@@ -17,6 +17,8 @@ use crate::{ModelPeer, panic_message};
 pub(crate) struct SafetyProperties {
     tests: Tests,
     invariants: u64,
+    /// The predicates that may be false, and are evaluated only to find their panics.
+    watched: u64,
     /// The `sometimes` properties that have not held in any run so far.
     pub(crate) unwitnessed: u64,
 }
@@ -47,9 +49,20 @@ impl SafetyProperties {
         };
         Self {
             invariants: mask(PropertyKind::Always),
+            watched: 0,
             unwitnessed: mask(PropertyKind::Sometimes),
             tests: World::tests(properties.into_iter().map(|it| it.holds)),
         }
+    }
+
+    /// Keeps the invariants, looks for no witnesses, and reports panics of the `watched` predicates.
+    pub(super) fn watching(self, watched: &[usize]) -> Self {
+        Self { watched: watched.iter().map(|it| 1 << it).sum(), unwitnessed: 0, ..self }
+    }
+
+    /// The predicates of all properties.
+    pub(super) fn tests(&self) -> Tests {
+        self.tests.clone()
     }
 
     /// Checks the invariants in a state. Returns the unwitnessed properties that hold there.
@@ -57,7 +70,7 @@ impl SafetyProperties {
         let mut witnessed = 0;
         for (property, test) in self.tests.0.iter().enumerate() {
             let bit = 1 << property;
-            if (self.invariants | self.unwitnessed) & bit == 0 {
+            if (self.invariants | self.watched | self.unwitnessed) & bit == 0 {
                 continue;
             }
             match catch_unwind(AssertUnwindSafe(|| test(&steps.machines, state))) {

@@ -2,8 +2,8 @@
 //! world*, the model of a cluster that runs a user's protocol.
 //!
 //! A state has a local state and an inbox for each node. Properties see only the local states. Any
-//! message may be lost, which here means that it is never delivered. So a state with extra messages
-//! can do everything that the state without them can. This makes the problem a coverability search.
+//! message may be lost or delayed for ever; the nodes cannot tell which. So a state with extra
+//! messages can do everything that the state without them can. This is a coverability problem.
 //! Four reductions keep the search small:
 //!
 //! - **Subsumption** ([`visited`]): a state is skipped if another has the same local states and larger inboxes.
@@ -30,13 +30,16 @@ mod sites;
 mod visited;
 
 use super::MAX_NODES;
+use super::detector::Membership;
 use super::safety::{SafetyProperties, Violation};
 use crate::explore::{Limit, Limits};
 use crate::progress::ProgressPrinter;
+use crate::world::state::Budgets;
+use crate::world::steps::Steps;
 use crate::world::{Engine, State, WorldError};
 use locals::Locals;
 use replay::{Schedule, Stage};
-use sites::Sites;
+use sites::{Cover, Sites};
 use visited::{Novelty, Visited};
 
 /// An interned value for each node. The entries beyond the size of the cluster are 0.
@@ -53,6 +56,9 @@ const RUNAWAY_DUPLICATES: usize = 3;
 /// The search gives up after `COMPARISONS_PER_STATE * limits.states` subsumption tests. This bounds
 /// the time when many states differ only in their inboxes.
 const COMPARISONS_PER_STATE: usize = 256;
+/// The maximum number of distinct messages in an inbox. Nodes that answer each other with ever new
+/// messages, and never change, would otherwise keep the closure of one state going for ever.
+pub(super) const MAX_MESSAGES: usize = 1024;
 /// The number of expanded states between two checks of the memory.
 const WATCH_EVERY: u32 = 256;
 
@@ -75,28 +81,83 @@ pub(crate) enum Undecided {
     Comparisons,
     #[error("the verdict depends on the exact number of copies of a message")]
     Copies,
+    #[error("over {MAX_MESSAGES} different messages can be in flight to one node")]
+    Messages,
+    #[error("a predicate gives different results for the same state")]
+    Impure,
     #[error(transparent)]
     World(#[from] WorldError),
 }
 
+/// A test of the nodes and the requests of a state. The state's other fields are not set.
+pub(super) type IsTarget<'a> = dyn Fn(&mut Steps, &State) -> Result<bool, WorldError> + 'a;
+
+/// The question whether a run can reach certain node states.
+#[derive(Clone, Copy)]
+pub(super) struct Query<'a> {
+    /// If set, runs begin at this [settled](super::Hosting::is_settled) state, and their only faults
+    /// are losses. Otherwise runs begin at the initial states, and can have all faults.
+    pub(super) calmly_from: Option<&'a State>,
+    pub(super) is_target: &'a IsTarget<'a>,
+    /// The budget of duplicates that the run must leave unspent.
+    pub(super) spare_duplicates: u8,
+}
+
+impl<'a> Query<'a> {
+    pub(super) fn new(is_target: &'a IsTarget<'a>) -> Self {
+        Self { calmly_from: None, is_target, spare_duplicates: 0 }
+    }
+}
+
+/// The answer to a [`Query`].
+pub(super) enum Reachability {
+    /// A run to a target, which has replayed in the hosted world.
+    Reached(Vec<State>),
+    /// No target is reachable. The list has each reachable combination of node states, with its
+    /// remaining faults and an empty network. Widening may have added unreachable combinations.
+    Unreachable(Vec<State>),
+}
+
 impl Engine {
-    /// Searches a hosted world that has unlimited loss and no bound on its network.
+    /// Decides the safety properties of a hosted world that has no bound on its network.
     pub(crate) fn search_unbounded(
         &self,
         properties: &mut SafetyProperties,
         limits: Limits,
     ) -> Result<Verdict, Undecided> {
-        let initial = self.first_states()?.states().map(|it| self.decoded(it)).collect();
         let steps = &mut *self.steps();
-        let sites = Sites::new(Locals::new(self, steps));
-        let progress = ProgressPrinter::on_terminal();
-        let visited = Visited::default();
-        Search { engine: self, initial, sites, visited, properties, limits, progress }.run()
+        let mut search =
+            Search::new(self, steps, Query::new(&|_, _| Ok(false)), properties, limits)?;
+        if let Some(Found::Violation(violation)) = search.run()? {
+            return Ok(Verdict::Violated(violation));
+        }
+        let has_messages = search.sites.locals.bags.has_messages();
+        Ok(Verdict::Holds { states: search.visited.len(), has_messages })
+    }
+
+    /// Answers a query, unless the search first meets the violation of an invariant.
+    pub(super) fn reach(
+        &self,
+        query: Query<'_>,
+        properties: &mut SafetyProperties,
+        limits: Limits,
+    ) -> Result<Result<Reachability, Violation>, Undecided> {
+        let steps = &mut *self.steps();
+        let mut search = Search::new(self, steps, query, properties, limits)?;
+        Ok(match search.run()? {
+            Some(Found::Violation(violation)) => Err(violation),
+            Some(Found::Target(run)) => Ok(Reachability::Reached(run)),
+            None => {
+                let states = search.visited.combinations().map(|it| search.emptied(&it));
+                Ok(Reachability::Unreachable(states.collect()))
+            }
+        })
     }
 }
 
 struct Search<'a> {
     engine: &'a Engine,
+    query: Query<'a>,
     initial: Vec<State>,
     sites: Sites<'a>,
     /// The states of the current pass.
@@ -104,6 +165,12 @@ struct Search<'a> {
     properties: &'a mut SafetyProperties,
     limits: Limits,
     progress: ProgressPrinter<std::io::Stderr>,
+}
+
+/// A run that ends the search.
+enum Found {
+    Violation(Violation),
+    Target(Vec<State>),
 }
 
 /// How one breadth-first pass has ended.
@@ -114,25 +181,43 @@ enum Pass {
     Complete {
         reached: u64,
     },
-    Violated(Violation),
+    Found(Found),
     /// Widening has led to a run that the hosted world does not have.
     TooCoarse,
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn new(
+        engine: &'a Engine,
+        steps: &'a mut Steps,
+        query: Query<'a>,
+        properties: &'a mut SafetyProperties,
+        limits: Limits,
+    ) -> Result<Self, WorldError> {
+        let initial = match query.calmly_from {
+            Some(state) => vec![State { left: Budgets::default(), ..state.clone() }],
+            None => {
+                engine.rules.first_states(steps)?.states().map(|it| engine.decoded(it)).collect()
+            }
+        };
+        let sites = Sites::new(Locals::new(engine, steps, query.calmly_from.is_some()));
+        let progress = ProgressPrinter::on_terminal();
+        let visited = Visited::default();
+        Ok(Self { engine, query, initial, sites, visited, properties, limits, progress })
+    }
+
     /// Repeats passes until one is conclusive. The number of allowed restarts begins at 0 and grows
     /// by one at a time, because restarts multiply the states and most bugs need none.
-    fn run(mut self) -> Result<Verdict, Undecided> {
+    fn run(&mut self) -> Result<Option<Found>, Undecided> {
         let (mut copies, mut restarts) = (1, 0);
         loop {
             self.sites.begin_pass(copies, restarts);
             match self.pass()? {
-                Pass::Violated(violation) => return Ok(Verdict::Violated(violation)),
+                Pass::Found(found) => return Ok(Some(found)),
                 Pass::Complete { .. } if !self.sites.verify_pruning() => {}
-                Pass::Complete { .. } if restarts < self.engine.hosting().restarts => restarts += 1,
+                Pass::Complete { .. } if restarts < self.initial[0].left.crashes => restarts += 1,
                 Pass::Complete { reached } if reached & self.properties.unwitnessed == 0 => {
-                    let has_messages = self.sites.locals.bags.has_messages();
-                    return Ok(Verdict::Holds { states: self.visited.len(), has_messages });
+                    return Ok(None);
                 }
                 _ if copies < MAX_COPIES => copies *= 2,
                 _ => return Err(Undecided::Copies),
@@ -150,8 +235,11 @@ impl Search<'_> {
         for expanded in 1_u32.. {
             for state in found.drain(..) {
                 // Properties see only the local states, so each combination of them is checked once.
-                if self.visited.insert(&self.sites, state, parent) != Novelty::NewLocals {
-                    continue;
+                // But a later visit may have the spare duplicates that the first one lacked.
+                match self.visited.insert(&self.sites, state, parent) {
+                    Novelty::NewLocals => {}
+                    Novelty::NewMessages if self.query.spare_duplicates > 0 => {}
+                    Novelty::NewMessages | Novelty::Subsumed => continue,
                 }
                 self.sites.write_nodes(&state, &mut nodes);
                 match self.properties.check(self.sites.locals.steps, &nodes) {
@@ -163,10 +251,14 @@ impl Search<'_> {
                         }
                     }
                     Err(failure) => {
-                        let violation =
-                            self.replay_latest()?.map(|it| Violation::new(failure, &it));
-                        return Ok(violation.map_or(Pass::TooCoarse, Pass::Violated));
+                        let Some(run) = self.replay_latest()? else { return Ok(Pass::TooCoarse) };
+                        return Ok(Pass::Found(Found::Violation(Violation::new(failure, &run))));
                     }
+                }
+                if state.duplicates >= self.query.spare_duplicates
+                    && (self.query.is_target)(self.sites.locals.steps, &nodes)?
+                {
+                    return Ok(self.replay_target()?);
                 }
             }
             self.stay_within_limits(expanded)?;
@@ -180,12 +272,34 @@ impl Search<'_> {
         Ok(Pass::Complete { reached })
     }
 
+    fn replay_target(&mut self) -> Result<Pass, WorldError> {
+        let spare = self.query.spare_duplicates;
+        Ok(match self.replay_latest()? {
+            Some(run) if run.iter().all(|it| it.left.duplications >= spare) => {
+                Pass::Found(Found::Target(run))
+            }
+            _ => Pass::TooCoarse,
+        })
+    }
+
+    /// The state of the hosted world that remains when all messages are lost.
+    fn emptied(&self, cover: &Cover) -> State {
+        let mut state = State { left: self.initial[0].left, ..State::default() };
+        self.sites.write_nodes(cover, &mut state);
+        let restarts = |it: &State| Membership::of(self.sites.locals.steps, it).restarts();
+        state.left.crashes -= restarts(&state) - restarts(&self.initial[0]);
+        state.left.duplications = cover.duplicates;
+        state
+    }
+
     fn stay_within_limits(&mut self, expanded: u32) -> Result<(), Undecided> {
         let (states, limits) = (self.visited.len(), self.limits);
         if states as usize > limits.states {
             return Err(Undecided::Limit(Limit::States(limits.states)));
         } else if self.visited.comparisons / COMPARISONS_PER_STATE as u64 > limits.states as u64 {
             return Err(Undecided::Comparisons);
+        } else if self.sites.has_overflowed {
+            return Err(Undecided::Messages);
         } else if expanded.is_multiple_of(WATCH_EVERY) {
             let bytes = self.visited.bytes() + self.sites.bytes();
             if bytes > limits.bytes {

@@ -54,6 +54,16 @@ impl Environment<'_> {
         Ok(variants)
     }
 
+    /// The first of a step's [`variants`](Self::variants).
+    pub(super) fn with_correct_view(
+        &self,
+        steps: &mut Steps,
+        local: u32,
+        input: NodeInput,
+    ) -> Result<Variant, WorldError> {
+        Ok(self.variants(steps, local, input)?[0].clone())
+    }
+
     /// Like [`variants`](Self::variants), for a caller that keeps its own cache.
     pub(super) fn run_variants(
         &self,
@@ -115,7 +125,8 @@ impl Environment<'_> {
         steps: &mut Steps,
         local: u32,
     ) -> Result<(), WorldError> {
-        if !steps.variants.ignores_changes.insert((local, self.membership.current)) {
+        let key = (local, self.membership.current);
+        if steps.variants.ignores_changes.contains(&key) {
             return Ok(());
         }
         let me = steps.summary(local).me;
@@ -127,6 +138,7 @@ impl Environment<'_> {
                 }
             }
         }
+        steps.variants.ignores_changes.insert(key);
         Ok(())
     }
 

@@ -47,6 +47,8 @@ pub(super) struct Transition {
 pub(super) struct Locals<'a> {
     engine: &'a Engine,
     pub(super) steps: &'a mut Steps,
+    /// Whether all faults but loss have ceased: no node starts or crashes, and no view is wrong.
+    is_calm: bool,
     pub(super) bags: Bags,
     locals: Interner<Local>,
     memberships: Interner<Membership>,
@@ -56,9 +58,9 @@ pub(super) struct Locals<'a> {
 }
 
 impl<'a> Locals<'a> {
-    pub(super) fn new(engine: &'a Engine, steps: &'a mut Steps) -> Self {
+    pub(super) fn new(engine: &'a Engine, steps: &'a mut Steps, is_calm: bool) -> Self {
         let (locals, memberships, transitions, known) = Default::default();
-        Self { engine, steps, bags: Bags::new(), locals, memberships, transitions, known }
+        Self { engine, steps, is_calm, bags: Bags::new(), locals, memberships, transitions, known }
     }
 
     pub(super) fn nodes(&self) -> usize {
@@ -77,11 +79,14 @@ impl<'a> Locals<'a> {
         &self.transitions[index as usize]
     }
 
-    /// The local state of a node in an initial state of the hosted world.
+    /// The local state of a node in the state of the hosted world at which the search begins.
     pub(super) fn initial(&mut self, state: &State, node: usize) -> u32 {
         let membership = self.number_membership(Membership::of(self.steps, state));
         let machine = state.locals[node];
-        self.locals.number(Local { node: node as u8, machine, issued: 0, membership })
+        let requests = self.engine.rules.requests.iter().enumerate();
+        let own: u32 = requests.filter(|it| it.1.index() == node).map(|it| 1 << it.0).sum();
+        let issued = state.issued & own;
+        self.locals.number(Local { node: node as u8, machine, issued, membership })
     }
 
     /// The local state after another node has started or crashed.
@@ -119,13 +124,16 @@ impl<'a> Locals<'a> {
         max_restarts: u8,
     ) -> Result<Vec<NodeInput>, WorldError> {
         if !self.summary(local).alive {
-            return Ok(vec![NodeInput::Start]);
+            return Ok(if self.is_calm { Vec::new() } else { vec![NodeInput::Start] });
         }
         let _quiet = QuietPanics::begin();
         let (environment, machine) = (self.environment(local), self.get(local).machine);
         let requests =
             self.open_requests(local).map(|it| environment.hosting.request(it, answered));
         let mut inputs = Vec::from_iter(requests.chain(self.timers(local)));
+        if self.is_calm {
+            return Ok(inputs);
+        }
         inputs.extend(
             environment.view_changes(self.steps, machine)?.into_iter().map(NodeInput::Change),
         );
@@ -188,7 +196,10 @@ impl<'a> Locals<'a> {
             _ => vec![issued],
         };
         let mut transitions = Vec::new();
-        let variants = environment.run_variants(self.steps, machine, input)?;
+        let variants = match self.is_calm {
+            true => vec![environment.with_correct_view(self.steps, machine, input)?],
+            false => environment.run_variants(self.steps, machine, input)?,
+        };
         for outcome in variants.iter().flat_map(|it| it.outcomes.iter()) {
             let &LocalSummary { me, alive, .. } = self.steps.summary(outcome.local);
             let membership = self.number_membership(environment.membership.with(me, alive));
@@ -210,7 +221,7 @@ impl<'a> Locals<'a> {
     fn number_membership(&mut self, mut membership: Membership) -> u32 {
         // With false suspicions, a node may believe any peer to be up or down, whether or not it is
         // running. So treat all nodes as running, which merges equivalent states.
-        if self.engine.hosting().false_suspicions {
+        if self.engine.hosting().false_suspicions && !self.is_calm {
             membership.running = membership.current;
         }
         self.memberships.number(membership)

@@ -15,10 +15,10 @@ use std::ops::Range;
 
 use hashbrown::HashMap;
 
-use super::PerNode;
 use super::bag::{EMPTY, ENDLESS, Entry};
 use super::locals::{Locals, Transition};
 use super::pruning::Pruning;
+use super::{MAX_MESSAGES, PerNode};
 use crate::world::{NodeInput, State, WorldError};
 
 /// A state of the search. It also stands for every state that results from losing some of its
@@ -80,12 +80,22 @@ pub(super) struct Sites<'a> {
     /// An inbox counts up to this many copies of a message. More are widened to an endless supply.
     max_copies: u8,
     max_restarts: u8,
+    /// Whether a closure was abandoned at [`MAX_MESSAGES`]. The search is then incomplete.
+    pub(super) has_overflowed: bool,
 }
 
 impl<'a> Sites<'a> {
     pub(super) fn new(locals: Locals<'a>) -> Self {
         let (pruning, tables) = Default::default();
-        Self { nodes: locals.nodes(), locals, pruning, tables, max_copies: 0, max_restarts: 0 }
+        Self {
+            nodes: locals.nodes(),
+            locals,
+            pruning,
+            tables,
+            max_copies: 0,
+            max_restarts: 0,
+            has_overflowed: false,
+        }
     }
 
     /// Forgets all sites, since they depend on these settings and on what is pruned.
@@ -199,6 +209,11 @@ impl<'a> Sites<'a> {
     ) -> Result<PerNode, WorldError> {
         while before != Some(sites) {
             let now = sites;
+            let messages = |site: &u32| self.locals.bags.get(self.get(*site).inbox).len();
+            if now[..self.nodes].iter().any(|it| messages(it) > MAX_MESSAGES) {
+                self.has_overflowed = true;
+                break;
+            }
             for from in 0..self.nodes {
                 for to in 0..self.nodes {
                     let sent = self.get(now[from]).idle_sends[to];

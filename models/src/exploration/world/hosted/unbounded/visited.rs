@@ -129,6 +129,19 @@ impl Visited {
         Some((number, self.records[number as usize].cover()))
     }
 
+    /// One state for each combination of local states, in the order of their discovery. The state
+    /// has the largest budget of duplicates with which its combination occurs.
+    pub(super) fn combinations(&self) -> impl Iterator<Item = Cover> {
+        let record = |number: u32| &self.records[number as usize];
+        let sibling = |number: &u32| Some(record(*number).sibling).filter(|it| *it != NONE);
+        let richest = |head: &u32| {
+            std::iter::successors(Some(*head), sibling).max_by_key(|it| record(*it).duplicates)
+        };
+        let mut numbers = Vec::from_iter(self.antichains.iter().filter_map(richest));
+        numbers.sort_unstable();
+        numbers.into_iter().map(move |it| record(it).cover())
+    }
+
     /// The states from an initial one to the one that was recorded last.
     pub(super) fn path_to_latest(&self) -> Vec<Cover> {
         let parent = |it: &&Record| self.records.get(it.parent as usize);

@@ -1,0 +1,38 @@
+//! Finds the timers on which a liveness verdict relies, although they may never fire in real time.
+//!
+//! The model has no durations, and assumes that a timer that is armed infinitely often fires. But a
+//! real timer never fires if other events always set it anew or cancel it before its deadline. So
+//! the property is checked again without that assumption for such *postponed* timers.
+
+use std::collections::BTreeSet;
+
+use super::Exploration;
+use super::fairness::Fairness;
+use crate::world::FairnessConstraint;
+
+impl Exploration {
+    /// The names of postponed timers without which a liveness property would fail. The property
+    /// with this index must hold.
+    pub(crate) fn postponed_timers(&self, property: usize) -> Vec<String> {
+        let Self { graph, engine, .. } = self;
+        if engine.ever_postponed().is_empty() {
+            return Vec::new();
+        }
+        let goal = graph.where_holds(property);
+        let must_last = self.lasting.contains(&property);
+        let within = (0..graph.states()).filter(|&it| must_last || !goal[it as usize]).collect();
+        let fairness = Fairness::of(graph, engine);
+        let component = fairness.allowing_postponing().component(within, &goal).unwrap_or_default();
+
+        let fired = fairness.served(&component);
+        let mut starved = BTreeSet::new();
+        for armed in component.iter().flat_map(|&it| engine.awaited(graph.state(it))) {
+            if let FairnessConstraint::Timer { timer, .. } = armed
+                && graph.number_of(armed).is_none_or(|it| !fired.contains(&it))
+            {
+                starved.insert(timer);
+            }
+        }
+        starved.into_iter().map(|it| engine.show_timer(it)).collect()
+    }
+}
