@@ -13,8 +13,31 @@
 //! Early builds of 0.1.0 and the low-level API do not support paths. A peer shows its support when
 //! it joins, or by answering a [`hello`]. Until then, broadcast messages are sent to it as plain
 //! datagrams. These are subject to the broadcast's flow control, but not to congestion control.
+//!
+//! # Which frames may overtake which
+//!
+//! Bulk frames for one peer wait in one queue, which can take minutes to drain on a slow link. A
+//! control message in that queue would make a healthy node look silent. Control messages are
+//! therefore *urgent*: they overtake the queue. No service frame overtakes an urgent frame, so
+//! urgent frames keep their order among themselves.
+//!
+//! | frames | may overtake | why that is safe |
+//! |---|---|---|
+//! | topics: `Change`, `Table`, `Ack`, `Repair`, `Pause` | all frames that are not urgent | The suites `topics-overtaking-2` and `topics-duplex-2` check it. |
+//! | topics: `Ask` | the same, unless the node's own publication, `Lost` or `Ask` is among them | `Ask` still follows all that it asks about. |
+//! | queries with up to 1 KiB of payload, and their other short messages | a long queue without frames of queries, with up to half of the link | The protocol's messages keep their order. |
+//! | gauges, negotiation | all frames that are not urgent | Each protocol's messages keep their order. |
+//! | handover: all but `Give` and `Poll` | all frames that are not urgent | The `handover-*` suites reorder all messages. |
+//! | `WritesAck` | all frames that are not urgent | It concerns only writes that travel in the opposite direction. |
+//! | publications, `Lost`, long queries and answers, `Give`, `Poll`, the map, `WritesAsk` | nothing | |
+//!
+//! Nothing is inserted into a partly sent frame (`path-overtaking-2`). An urgent frame passes such
+//! a frame in an idle lane, which the receiver reassembles separately. Releases since 0.1.2 read
+//! any frame in any lane. If the peer is not known to read lanes, or no lane is idle, the urgent
+//! frame waits for the end of the partly sent frame.
 
 pub(crate) mod frame;
+mod order;
 pub(crate) mod path;
 mod recycling;
 mod table;
@@ -149,6 +172,21 @@ impl Transport {
         for &peer in to {
             self.send_hello(now, peer);
             self.paths.push_bulk(now, peer, &bulk);
+        }
+    }
+
+    /// Like [`send_bulk`](Self::send_bulk), for an urgent frame. `reads_lanes` says whether a peer
+    /// is known to support lanes.
+    pub(crate) fn send_urgent(
+        &mut self,
+        now: Duration,
+        to: &[SocketPeer],
+        bulk: &Bulk,
+        reads_lanes: impl Fn(SocketPeer) -> bool,
+    ) {
+        for &peer in to {
+            self.send_hello(now, peer);
+            self.paths.push_urgent(now, peer, bulk, || reads_lanes(peer));
         }
     }
 

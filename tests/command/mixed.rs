@@ -257,7 +257,9 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
             assert!(line.is_some_and(|it| it.contains(version.trim())), "{members}");
             let lacking =
                 members.lines().filter_map(|it| it.split_once("lacks ")?.1.split_once(')'));
-            let is_later = |it| ["forwarding", "hosting", "multiplexing", "relaying"].contains(&it);
+            let is_later = |it| {
+                ["forwarding", "hosting", "multiplexing", "overtaking", "relaying"].contains(&it)
+            };
             assert!(lacking.flat_map(|it| it.0.split(", ")).all(is_later), "{members}");
         }
         let [one, other] = agents.each_ref().map(|agent| agent.call(&["--version"], ""));

@@ -32,6 +32,18 @@ fn lossy(loss: f64) -> Impairment {
     Impairment { loss, ..Impairment::default() }
 }
 
+fn announced(_: usize) -> Config {
+    Config::default()
+}
+
+/// The name leaves no space to announce capabilities. Acknowledgements then wait behind a partly
+/// sent frame, as those of release 0.1.4 do.
+fn unannounced(node: usize) -> Config {
+    let mut config = Config::default();
+    config.name = node.to_string().repeat(170);
+    config
+}
+
 /// Node 0 publishes numbered messages, and all others read them.
 struct Feed {
     testbed: Testbed,
@@ -88,8 +100,8 @@ impl Feed {
     }
 
     /// The only subscriber sends 500 kB to the publisher at 256 kbit/s, in messages of `length`.
-    fn with_upload(length: usize) -> Self {
-        let mut feed = Self::new(2, |_| Config::default());
+    fn with_upload(length: usize, config: fn(usize) -> Config) -> Self {
+        let mut feed = Self::new(2, config);
         let upload = |testbed: &mut Testbed, length| {
             testbed.call(1, |node, now| node.publish(now, "upload", vec![0; length])).is_ok()
         };
@@ -192,11 +204,11 @@ fn a_slow_subscriber_delays_no_other_and_misses_nothing() {
     }
 }
 
-/// The subscriber's upload takes 16 s, and its acknowledgements wait behind that data.
+/// The subscriber's upload takes 16 s, which is three times the stall timeout.
 #[test]
 fn a_subscriber_that_fills_its_uplink_misses_nothing() {
-    for length in [10_000, 500_000] {
-        let mut feed = Feed::with_upload(length);
+    let feeds = |length| [announced, unannounced].map(|it| Feed::with_upload(length, it));
+    for mut feed in [10_000, 500_000].into_iter().flat_map(feeds) {
         feed.stream(10, 12_000);
         assert_eq!(feed.named().1, 0);
         feed.stream(10, 8000);
@@ -206,16 +218,17 @@ fn a_subscriber_that_fills_its_uplink_misses_nothing() {
 
 #[test]
 fn an_upload_does_not_excuse_a_subscriber_that_is_cut_off() {
-    let mut feed = Feed::with_upload(10_000);
+    let mut feed = Feed::with_upload(500_000, unannounced);
     feed.stream(10, 4000);
     assert_eq!(feed.named(), (1, 0));
-    feed.cut_off(1, 10, 2500);
+    // New messages would queue at the publisher, which is an excuse of its own.
+    feed.cut_off(1, 0, 2500);
     assert_eq!(feed.named().1, 1);
 }
 
 #[test]
 fn an_upload_excuses_a_subscriber_for_two_minutes() {
-    let mut feed = Feed::with_upload(500_000);
+    let mut feed = Feed::with_upload(500_000, unannounced);
     let downlink = Some(Bottleneck { rate: 24e3, queue: millis(1000) });
     feed.testbed.impair(0, Impairment { downlink, ..Impairment::default() });
     feed.stream(1, 1000);
@@ -225,7 +238,7 @@ fn an_upload_excuses_a_subscriber_for_two_minutes() {
 
 #[test]
 fn an_upload_delays_a_new_subscription_only_for_the_stall_timeout() {
-    let mut feed = Feed::with_upload(500_000);
+    let mut feed = Feed::with_upload(500_000, unannounced);
     feed.stream(10, 1000);
     let id = feed.testbed.call(0, |node, now| node.subscribe(now, "b")).expect("it is valid");
     let wait = feed.until(|it| it.testbed.endpoint(0).is_established(id));

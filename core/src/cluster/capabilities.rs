@@ -64,11 +64,14 @@ pub enum Capability {
     /// The member can hand [shards](super::placement) over through a third member, and forwards
     /// such handovers for others.
     Forwarding,
+    /// The member's control messages overtake its bulk data. Publishers wait longer for the
+    /// acknowledgements of a member without this capability.
+    Overtaking,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -78,6 +81,7 @@ impl Capability {
         Self::Relaying,
         Self::Multiplexing,
         Self::Forwarding,
+        Self::Overtaking,
     ];
 
     fn bit(self) -> u64 {
@@ -97,6 +101,7 @@ impl fmt::Display for Capability {
             Self::Relaying => "relaying",
             Self::Multiplexing => "multiplexing",
             Self::Forwarding => "forwarding",
+            Self::Overtaking => "overtaking",
         })
     }
 }
@@ -180,6 +185,11 @@ impl Member {
         self.capability_bits().is_some_and(|bits| bits & capability.bit() == 0)
     }
 
+    /// Whether the member is known to have a capability.
+    pub(super) fn announces(&self, capability: Capability) -> bool {
+        self.capability_bits().is_some_and(|bits| bits & capability.bit() != 0)
+    }
+
     /// The member's [zone](Config::zone), if it has one.
     #[must_use]
     pub fn zone(&self) -> Option<&str> {
@@ -195,8 +205,7 @@ impl Member {
 
     /// Whether the member is known to accept and forward large batches.
     pub(super) fn relays(&self) -> bool {
-        self.capability_bits().is_some_and(|bits| bits & Capability::Relaying.bit() != 0)
-            && self.announced(3) != Some(LEAF)
+        self.announces(Capability::Relaying) && self.announced(3) != Some(LEAF)
     }
 
     /// Whether the member is known to take part in path MTU discovery, and so accepts datagrams

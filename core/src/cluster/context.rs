@@ -12,7 +12,7 @@ use super::{Capability, Metrics, Warning};
 use crate::SocketPeer;
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame, Receipt};
-use crate::transport::path::{Bulk, Class};
+use crate::transport::path::Class;
 
 /// The parts of the endpoint that a service borrows for one call.
 pub(crate) struct Cx<'a> {
@@ -40,14 +40,19 @@ impl Cx<'_> {
         payload: Bytes,
     ) {
         let bulk = self.transport.paths.encode(frame, payload);
-        self.transport.send_bulk(self.now, to, class, bulk);
+        if bulk.is_urgent() {
+            let reads_lanes = |id| self.view.announces(id, Capability::Hosting);
+            self.transport.send_urgent(self.now, to, &bulk, reads_lanes);
+        } else {
+            self.transport.send_bulk(self.now, to, class, bulk);
+        }
     }
 
     /// Sends a receipt (an acknowledgement, or a request for one) over the same reliable connection
     /// as the map's writes, so that it is retransmitted if it is lost.
     pub(super) fn send_receipt(&mut self, to: &[SocketPeer], receipt: Receipt) {
-        let bulk = Bulk::new(&Frame::Extension(Extension::Receipt(receipt)));
-        self.transport.send_bulk(self.now, to, Class::Plain, bulk);
+        let frame = Frame::Extension(Extension::Receipt(receipt));
+        self.send_bulk(to, Class::Plain, &frame, Bytes::new());
     }
 
     /// Reports that data from `from` was dropped because of the memory limit.

@@ -151,6 +151,11 @@ impl NodeView {
         self.get(id).is_some_and(|member| member.lacks(capability))
     }
 
+    /// Whether a member is known to have a capability.
+    pub(super) fn announces(&self, id: SocketPeer, capability: Capability) -> bool {
+        self.get(id).is_some_and(|it| it.announces(capability))
+    }
+
     /// The zone of a member or of this node, or the default zone if it is unknown. Each call for
     /// another member parses that member's tags.
     pub(super) fn zone_of(&self, id: SocketPeer) -> Zone {

@@ -53,6 +53,7 @@ use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 mod fragment;
 mod mtu;
+mod order;
 mod packet;
 
 use fragment::Reassembly;
@@ -60,6 +61,7 @@ pub use fragment::{Bulk, Content, Fragment, Incoming, Outgoing};
 pub(crate) use fragment::{Class, FRAGMENT};
 pub(crate) use mtu::LARGEST;
 pub use mtu::{MtuDiscovery, MtuMessage};
+pub(crate) use order::{Order, Sequence};
 pub(crate) use packet::OVERHEAD;
 pub use packet::{Ack, Data, Packet};
 use packet::{Chunk, MAX_SPAN, RANGES, varint_len};

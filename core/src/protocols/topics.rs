@@ -31,6 +31,8 @@
 //! - **The transport retransmits** and preserves order, but may give up. This layer detects the
 //!   resulting losses. It is also correct on an unreliable transport, but then reports more gaps or
 //!   resends more. On a slow link, the transport's [progress](Request::Progress) postpones line 15.
+//! - **Control messages may overtake.** The transport keeps `ASK`, `LOST` and publications in order.
+//!   The other messages keep their order, too, but may overtake these three.
 //! - **Batches and relays.** The `Endpoint` tells this layer which members support batching and
 //!   relaying. For such a member, the publisher batches messages and keeps their payloads for
 //!   resending. Heavy traffic reaches it through a tree of subscribers. Other members get each
@@ -261,10 +263,13 @@ impl<P: Peer> Topics<P> {
     ) {
         let link = self.links.get_mut(&from).expect("the sender is a member");
         link.note_version(version);
-        // If the member's copy of our table is older than a version that it has acknowledged, it
-        // must have dropped its link to this node.
-        link.was_forgotten |= known < link.confirmed;
-        link.confirmed = known.min(self.version);
+        // A member that has dropped its link to this node has no copy of our table. Any other
+        // outdated version only shows that an acknowledgement has overtaken this request.
+        let is_overtaken = 0 < known && known < link.confirmed;
+        if !is_overtaken {
+            link.was_forgotten |= known < link.confirmed;
+            link.confirmed = known.min(self.version);
+        }
         let (table, gaps) = (!link.is_current(), sent > link.received);
         if table || gaps {
             context.send(Message::Repair { table, gaps }, &[from]);

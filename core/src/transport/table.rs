@@ -20,6 +20,7 @@ use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::{Frame, FrameKind};
+use super::order;
 use super::path::{
     Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, Receiver, Rtt, Scratch, Sender,
 };
@@ -240,7 +241,8 @@ impl Paths {
     /// Encodes a frame whose trailing payload is passed separately as `tail`. All destinations
     /// share that payload until it is cut into chunks.
     pub(crate) fn encode(&mut self, frame: &Frame, tail: Bytes) -> Bulk {
-        self.scratch.encode(frame, tail)
+        let order = order::of(frame, tail.len());
+        self.scratch.encode(frame, tail).with_order(order)
     }
 
     /// Queues a broadcast message. If the path is not open, hands the message back as the error.
@@ -273,6 +275,28 @@ impl Paths {
             Some(bytes) => self.note_backlog(to, bytes),
             None => self.dropped += 1,
         }
+    }
+
+    /// Queues an urgent frame. Such frames have a reserve, so that a full queue does not drop them.
+    pub(super) fn push_urgent(
+        &mut self,
+        now: Duration,
+        to: SocketPeer,
+        bulk: &Bulk,
+        reads_lanes: impl FnOnce() -> bool,
+    ) {
+        let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);
+        let reserve = self.backlog();
+        let push = |Path { sender, .. }: &mut Path| {
+            let frame = sender.bulk.admit(bulk.clone());
+            let in_lane = sender.lanes.urgent_bytes();
+            let queued = in_lane + sender.bulk.bytes() - sender.bulk.request_bytes();
+            let urgent = in_lane + sender.bulk.urgent_bytes();
+            let fits = queued < most || frame.is_urgent() && urgent < reserve;
+            fits.then(|| sender.push_frame(frame, reads_lanes))
+        };
+        let is_queued = self.with(now, to, push).flatten().is_some();
+        self.dropped += u64::from(!is_queued);
     }
 
     /// Returns `false` if the lane is full.

@@ -9,7 +9,7 @@ use crate::protocols::queries::{self, Answer, QueryId};
 
 const MS: Duration = Duration::from_millis(1);
 
-fn answer(bytes: usize) -> Frame {
+pub(super) fn answer(bytes: usize) -> Frame {
     Frame::Queries(queries::Message::Answer {
         id: QueryId::default(),
         answer: Answer::Value(vec![7; bytes].into()),
@@ -21,7 +21,7 @@ fn send(one: &mut Transport, bytes: usize) {
 }
 
 /// The frames that reach the second transport within a second.
-fn deliver(one: &mut Transport, two: &mut Transport) -> Vec<Frame> {
+pub(super) fn deliver(one: &mut Transport, two: &mut Transport) -> Vec<Frame> {
     let mut arrived = Vec::new();
     for tick in 0..1000 {
         let [_, frames] = exchange(tick * MS, [(1, &mut *one), (2, &mut *two)]);

@@ -17,6 +17,7 @@ mod map;
 mod members;
 mod names;
 mod network;
+mod overtaking;
 mod placement;
 mod pools;
 mod predecessors;

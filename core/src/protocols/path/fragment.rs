@@ -6,6 +6,9 @@
 //!
 //! Each fragment carries its byte offset in the path's stream of frames. If the sender gives up
 //! retransmitting, the receiver sees a gap in the offsets and drops the incomplete frame.
+//!
+//! An *urgent* frame overtakes the queued frames, except for a partly sent frame and for other
+//! urgent frames.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -14,6 +17,7 @@ use core::mem;
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
+use super::order::{Order, Overtaking};
 use super::packet::{Chunk, varint_len};
 use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, Writer, encode_message};
@@ -39,6 +43,7 @@ pub struct Bulk {
     head: Bytes,
     tail: Bytes,
     class: Class,
+    order: Order,
 }
 
 /// The traffic class of a frame, which determines its flow control.
@@ -66,7 +71,21 @@ impl Bulk {
 
     /// A frame that is encoded in these two parts.
     pub fn of(head: Bytes, tail: Bytes) -> Self {
-        Self { head, tail, class: Class::Plain }
+        Self { head, tail, class: Class::Plain, order: Order::default() }
+    }
+
+    /// Lets this frame overtake the queued frames.
+    #[must_use]
+    pub fn urgent(self) -> Self {
+        self.with_order(Order::URGENT)
+    }
+
+    pub(crate) fn with_order(self, order: Order) -> Self {
+        Self { order, ..self }
+    }
+
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.order.is_urgent
     }
 
     pub(crate) fn in_class(self, class: Class) -> Self {
@@ -194,6 +213,9 @@ pub struct Outgoing {
     paced: usize,
     /// The total length of the frames of the class `Request`.
     requests: usize,
+    /// The number of frames up to and including the last urgent frame.
+    ahead: usize,
+    overtaking: Overtaking,
 }
 
 impl Outgoing {
@@ -218,11 +240,34 @@ impl Outgoing {
         self.requests
     }
 
-    /// Appends a frame.
+    pub(crate) fn urgent_bytes(&self) -> usize {
+        self.overtaking.urgent_bytes()
+    }
+
+    /// Whether only a partly sent frame keeps a new urgent frame from being sent next.
+    pub(crate) fn blocks_urgent(&self) -> bool {
+        self.offset > 0 && self.ahead == 0
+    }
+
+    /// Turns an urgent frame into an ordinary one if the frame must not overtake this queue.
+    pub(crate) fn admit(&mut self, frame: Bulk) -> Bulk {
+        let order = self.overtaking.admit(frame.order, frame.len(), self.bytes);
+        frame.with_order(order)
+    }
+
+    /// Queues a frame.
     pub fn push(&mut self, frame: Bulk) {
         (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
         self.requests += frame.request_len();
-        self.frames.push_back(frame);
+        self.overtaking.on_queued(frame.order, frame.len());
+        if frame.is_urgent() {
+            let partly_sent = usize::from(self.offset > 0);
+            let index = self.ahead.max(partly_sent);
+            self.frames.insert(index, frame);
+            self.ahead = index + 1;
+        } else {
+            self.frames.push_back(frame);
+        }
     }
 
     /// Drops all frames, and returns their number.
@@ -270,10 +315,15 @@ impl Outgoing {
     /// complete.
     fn advance(&mut self, end: usize) {
         self.position = self.position.wrapping_add((end - self.offset) as u64);
+        if self.ahead == 0 {
+            self.overtaking.on_bulk_sent(end - self.offset);
+        }
         self.offset = end;
         if let Some(frame) = self.frames.pop_front_if(|frame| frame.len() == end) {
             (self.bytes, self.paced) = (self.bytes - end, self.paced - frame.paced_len());
             self.requests -= frame.request_len();
+            self.overtaking.on_removed(frame.order, end);
+            self.ahead = self.ahead.saturating_sub(1);
             self.offset = 0;
         }
     }

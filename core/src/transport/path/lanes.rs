@@ -1,6 +1,8 @@
 //! Each hosted protocol has its own send queue, or *lane*, on the path to a peer. Frames are split
 //! into fragments, and the lanes take turns in filling each datagram's payload (a *chunk*). As with
 //! QUIC streams, a long queue or frame in one lane therefore does not block the others.
+//!
+//! The services' *urgent* frames borrow an idle lane to pass a partly sent bulk frame.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -43,6 +45,30 @@ impl Lanes {
             self.0.len() - 1
         });
         self.0[index].1.push(frame);
+    }
+
+    pub(crate) fn urgent_bytes(&self) -> usize {
+        self.0.iter().map(|(_, frames)| frames.urgent_bytes()).sum()
+    }
+
+    /// The lane for the next urgent frame: the lane in which earlier ones wait, or else an idle one.
+    pub(super) fn for_urgent(&self) -> Option<Lane> {
+        let borrowed = self.borrowed().map(|index| self.0[index].0);
+        borrowed.or_else(|| Lane::all().filter(|lane| self.bytes(*lane) == 0).last())
+    }
+
+    /// Fills a chunk from the lane with urgent frames. This must come first in each chunk, so that
+    /// no later frame overtakes them.
+    pub(super) fn fill_urgent(&mut self, chunk: &mut Vec<u8>, limit: usize) {
+        if let Some(index) = self.borrowed() {
+            let (Lane(tag), frames) = &mut self.0[index];
+            frames.fill_tagged(*tag, chunk, limit);
+            self.0.retain(|(_, frames)| frames.bytes() > 0);
+        }
+    }
+
+    fn borrowed(&self) -> Option<usize> {
+        self.0.iter().position(|(_, frames)| frames.urgent_bytes() > 0)
     }
 
     /// Moves the first lane to the end of the round-robin order.

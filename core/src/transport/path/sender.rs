@@ -124,6 +124,20 @@ impl Sender {
         self.queue.push(message);
     }
 
+    /// Queues a service's frame. An urgent frame passes a partly sent frame in a lane, if the peer
+    /// reads lanes.
+    pub(crate) fn push_frame(&mut self, frame: Bulk, reads_lanes: impl FnOnce() -> bool) {
+        if frame.is_urgent()
+            && self.bulk.blocks_urgent()
+            && reads_lanes()
+            && let Some(lane) = self.lanes.for_urgent()
+        {
+            self.lanes.push(lane, frame, self.next_number());
+        } else {
+            self.bulk.push(frame);
+        }
+    }
+
     /// Drops the queued segments of `origin` before `next`, which the peer no longer needs.
     pub(crate) fn cancel(&mut self, origin: SocketPeer, next: u64) {
         self.queue.cancel(origin, next);
@@ -227,6 +241,7 @@ impl Sender {
                 }
                 let encoded = &mut scratch.encoded;
                 encoded.clear();
+                self.lanes.fill_urgent(encoded, limit);
                 // The lanes, bulk frames and messages take turns in coming first.
                 if number.is_multiple_of(3) {
                     self.lanes.rotate();

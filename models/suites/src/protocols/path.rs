@@ -16,7 +16,7 @@ use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
 use crate::Suite;
 use crate::framework::case::Case;
 use crate::framework::recast;
-use host::Kind::{Frame, Message};
+use host::Kind::{Frame, Message, Urgent};
 use host::Request::{self, Abandon, ProbeMtu, Send, Shrink};
 use host::Settings;
 use host::real::Host as Real;
@@ -70,6 +70,8 @@ pub(super) fn suites() -> Vec<Suite> {
                          without limit, and timeouts pass at any time";
     let mtu_about = "path: an MTU probe and a message of two chunks; the MTU shrinks at any time, \
                      and a packet is duplicated";
+    let overtaking_about = "path: two frames, one chunk at a time, and two urgent frames at any \
+                            time; a packet is lost";
     vec![
         Suite::new("path-lossy-2", lossy_about, lossy::<Real>).with_bugs(
             lossy::<Seeded>,
@@ -113,6 +115,10 @@ pub(super) fn suites() -> Vec<Suite> {
             .with_bugs(shrinking::<Seeded>, &[("retransmits_whole_bundles", COMPLETE)]),
         Suite::new("path-bundles-2", bundles_about, bundles::<Real>)
             .with_bugs(bundles::<Seeded>, &[("each_chunk_ends_its_bundle", WHOLE)]),
+        Suite::new("path-overtaking-2", overtaking_about, overtaking::<Real>).with_bugs(
+            overtaking::<Seeded>,
+            &[("interrupts_a_partly_sent_frame", WHOLE), ("overtakes_urgent_frames", IN_ORDER)],
+        ),
         Suite::new("path-mtu-2", mtu_about, mtu::<Real>).with_bugs(
             mtu::<Seeded>,
             &[("takes_a_late_mtu_answer", PROBED), ("keeps_a_suspect_size", PROBED)],
@@ -241,6 +247,14 @@ fn bundles<X: Machine>() -> Case<X, ()> {
     let mut case =
         case([settings; 2], Scheduler::Asynchronous { in_flight: 2 }, [&first, &[]], GIVING_UP);
     case.setting.faults.loss = Fault::Unlimited;
+    case
+}
+
+fn overtaking<X: Machine>() -> Case<X, ()> {
+    let settings = Settings { window: 1, probes: 1, ..SETTINGS };
+    let requests: [&[_]; 2] = [&[Send(Frame, 2); 2], &[Send(Urgent, 2); 2]];
+    let mut case = case([settings; 2], PROMPT, requests, &[IN_ORDER, WHOLE, COMPLETE]);
+    case.setting.faults.loss = Fault::AtMost(1);
     case
 }
 

@@ -7,6 +7,7 @@ mod batches;
 mod lagging;
 mod multiplexing;
 mod ordering;
+mod overtaking;
 mod properties;
 mod relays;
 mod sharing;
@@ -122,6 +123,7 @@ pub(super) fn suites() -> Vec<Suite> {
         .chain(batches::suites())
         .chain(multiplexing::suites())
         .chain(ordering::suites())
+        .chain(overtaking::suites())
         .chain(relays::suites())
         .chain(lagging::suites())
         .chain(sharing::suites())

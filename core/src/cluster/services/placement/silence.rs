@@ -39,7 +39,7 @@ struct Awaited {
     /// When the current route was chosen.
     routed_at: Duration,
     /// When the participant's latest chunk arrived. A participant that is sending chunks is not
-    /// reported as silent, because its replies may be queued behind them.
+    /// reported as silent, because up to release 0.1.4 its replies are queued behind them.
     chunk_at: Duration,
 }
 

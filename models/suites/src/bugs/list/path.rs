@@ -152,4 +152,18 @@ pub(super) const BUGS: &[Bug] = &[
         right: "size: None,",
         wrong: "size: self.size,",
     },
+    Bug {
+        name: "interrupts_a_partly_sent_frame",
+        thought: "an urgent frame goes before all ordinary frames",
+        file: FRAGMENT,
+        right: "self.ahead.max(partly_sent)",
+        wrong: "self.ahead",
+    },
+    Bug {
+        name: "overtakes_urgent_frames",
+        thought: "an urgent frame is sent as early as possible",
+        file: FRAGMENT,
+        right: "self.ahead.max(partly_sent)",
+        wrong: "partly_sent",
+    },
 ];

@@ -402,4 +402,18 @@ pub(super) const BUGS: &[Bug] = &[
         right: "or_insert(next)",
         wrong: "or_insert(next.min(it.index))",
     },
+    Bug {
+        name: "believes_an_overtaken_request",
+        thought: "a member's messages arrive in the order in which it sent them",
+        file: TOPICS,
+        right: "0 < known && known < link.confirmed",
+        wrong: "false",
+    },
+    Bug {
+        name: "repairs_only_as_a_listener",
+        thought: "a node either publishes or subscribes",
+        file: TOPICS,
+        right: "if table || gaps {",
+        wrong: "if table || gaps && self.role == Role::Listener {",
+    },
 ];

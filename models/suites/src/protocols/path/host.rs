@@ -41,6 +41,8 @@ pub(super) struct Settings {
 pub(super) enum Kind {
     Message,
     Frame,
+    /// A frame that overtakes the queued frames. Its bytes are capital letters.
+    Urgent,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -167,7 +169,9 @@ macro_rules! host {
                             postcard::from_bytes(&bytes).expect("it is a fragment");
                         let content = (None::<()>, bytes);
                         let fragment = recast(&(position, flags & 1 != 0, flags & 2 != 0, content));
-                        Some((Kind::Frame, self.incoming.join(fragment, may_wait)?))
+                        let frame = self.incoming.join(fragment, may_wait)?;
+                        let is_urgent = frame[0].is_ascii_uppercase();
+                        Some((if is_urgent { Kind::Urgent } else { Kind::Frame }, frame))
                     };
                     let mut received = Vec::new();
                     self.receiver.receive(data, may_wait, |bytes| received.extend(read(bytes)));
@@ -229,8 +233,9 @@ macro_rules! host {
 
                 fn enqueue(&mut self, kind: Kind, chunks: usize) {
                     let (peer, chunk) = (self.peer, self.settings.chunk);
-                    let length = if kind == Kind::Frame { chunk - HEADER } else { chunk };
-                    let letter = b'a' + self.log.sent.len() as u8;
+                    let length = if kind == Kind::Message { chunk } else { chunk - HEADER };
+                    let first = if kind == Kind::Urgent { b'A' } else { b'a' };
+                    let letter = first + self.log.sent.len() as u8;
                     let bytes = Bytes::from(vec![letter; chunks * length]);
                     self.log.sent.push((peer, kind, bytes.clone()));
                     self.log.owed.push((peer, kind, bytes.clone()));
@@ -238,6 +243,7 @@ macro_rules! host {
                     match kind {
                         Kind::Message => path.messages.push_back(bytes),
                         Kind::Frame => path.frames.push(Bulk::of(bytes, Bytes::new())),
+                        Kind::Urgent => path.frames.push(Bulk::of(bytes, Bytes::new()).urgent()),
                     }
                 }
 

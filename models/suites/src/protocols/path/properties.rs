@@ -30,7 +30,7 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
     };
     let mut properties = vec![
         property(IN_ORDER, PropertyKind::Always, |ends| {
-            [Kind::Message, Kind::Frame].into_iter().all(|kind| {
+            [Kind::Message, Kind::Frame, Kind::Urgent].into_iter().all(|kind| {
                 let received = ends.received().filter(|it| it.0 == kind);
                 let indices = received.filter_map(|it| ends.sent().position(|sent| sent == it));
                 indices.is_sorted_by(|earlier, later| earlier < later)

@@ -56,6 +56,10 @@ pub(super) const BOUNDED: &str = "no subscriber lacks more than its window and i
 pub(super) const UNHELD: &str = "a publication that may be dropped waits for no subscriber";
 pub(super) const READABLE: &str =
     "a batch has several topics only for a member that reads such batches";
+pub(super) const ANNOUNCED: &str =
+    "every member acknowledges a subscription without a timeout, and remains aware of it";
+pub(super) const MUTUAL: &str =
+    "two nodes that publish to each other yield or report each message exactly once";
 
 type At<'a, X> = scripted::At<'a, X, User>;
 
@@ -134,6 +138,19 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             !publisher.has_learned()
                 || !ids.any(|id| subscriber.is_established(id))
                 || publisher.subscribers(&topic("a")).contains(&SUBSCRIBER)
+        }),
+        Property::new(ANNOUNCED, PropertyKind::Always, |at: &At<'_, X>| {
+            let is_known = |index, peer| {
+                let mut ids = node(at, index).script.subscriptions.iter().filter_map(|it| it.id);
+                ids.all(|id| node(at, index).machine().is_known_to(id, peer))
+            };
+            at.in_flight().next().is_some() || is_known(0, SUBSCRIBER) && is_known(1, PUBLISHER)
+        }),
+        Property::new(MUTUAL, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
+            [(0, 1), (1, 0)].into_iter().all(|(from, to)| {
+                let yielded = &node(at, to).script.subscriptions[0].yielded;
+                yielded.len() == node(at, from).script.published.len()
+            })
         }),
         Property::new(ISOLATED, PropertyKind::Always, |at: &At<'_, X>| {
             can_publish(at, "b") == can_publish(at, "unsubscribed")
