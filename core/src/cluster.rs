@@ -32,6 +32,7 @@ mod view;
 
 pub use crate::driver::session::{Encryption, ForwardSecrecy};
 pub use crate::reach::{Outcome, Uncertainty};
+pub use crate::transport::path::PathStats;
 pub use builder::{EndpointBuilder, StartError};
 pub use capabilities::Capability;
 #[doc(hidden)]

@@ -215,6 +215,13 @@ impl Cluster {
         self.shared.lock().endpoint.rtt(id)
     }
 
+    /// The round trip, congestion window and counters of the path to a peer. `None` if the node has
+    /// no path to that peer.
+    #[must_use]
+    pub fn path_stats(&self, id: SocketPeer) -> Option<PathStats> {
+        self.shared.lock().endpoint.path_stats(id)
+    }
+
     /// The neighbours, and their roles in the broadcast trees.
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {

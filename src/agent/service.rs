@@ -133,6 +133,11 @@ impl Service {
             skipped: skipped_subscribers.contains(&member.id()),
             clock_offset_ms: clock_offsets.get(&member.id()).copied(),
             rtt_ms: self.cluster.rtt(member.id()).map(|rtt| rtt.as_micros() as f64 / 1000.0),
+            path: self
+                .cluster
+                .path_stats(member.id())
+                .filter(|it| it.sent_packets > 0)
+                .map(Into::into),
             ..Member::new(member, links.get(&member.id()))
         };
         members.iter().map(describe).collect()
@@ -223,6 +228,8 @@ impl Service {
                 separations: metrics.separations,
                 plaintext: metrics.plaintext_frames,
                 dropped_frames: metrics.dropped_frames,
+                retransmissions: metrics.retransmissions,
+                congestion_events: metrics.congestion_events,
                 dropped_log_lines: DROPPED_LOG_LINES.load(Relaxed),
                 slow_clients: SLOW_CLIENTS.load(Relaxed),
                 refused_clients: REFUSED_CLIENTS.load(Relaxed),

@@ -10,4 +10,5 @@ mod lagging;
 mod load;
 mod map;
 mod origins;
+mod paths;
 mod services;

@@ -32,6 +32,7 @@ use crate::protocols::lifecycle;
 use crate::stacks::standard::Standard;
 use crate::trace::Section;
 use crate::transport::Transport;
+use crate::transport::path::PathStats;
 
 /// A cluster node without I/O: datagrams, the time and requests go in; datagrams, a deadline and
 /// events come out.
@@ -332,6 +333,13 @@ impl Endpoint {
     #[must_use]
     pub fn rtt(&self, id: SocketPeer) -> Option<Duration> {
         self.transport.paths.rtt(id)
+    }
+
+    /// The round trip, congestion window and counters of the path to a peer. `None` if the node has
+    /// no path to that peer.
+    #[must_use]
+    pub fn path_stats(&self, id: SocketPeer) -> Option<PathStats> {
+        self.transport.paths.stats(id)
     }
 
     /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay`

@@ -92,12 +92,19 @@ pub struct Metrics {
     /// Datagrams above `max_datagram` that the node has sent, including the probes of
     /// [path MTU discovery](super::Config::mtu_discovery).
     pub large_datagrams: u64,
+    /// The [retransmissions](super::PathStats::retransmissions) of all paths.
+    pub retransmissions: u64,
+    /// The [congestion events](super::PathStats::congestion_events) of all paths.
+    pub congestion_events: u64,
 }
 
 impl Metrics {
     pub(super) fn add_transport(&mut self, transport: &Transport, work: Work) {
         self.discarded_segments += transport.paths.discarded;
         self.dropped_frames = transport.paths.dropped;
+        let totals = transport.paths.totals();
+        self.retransmissions = totals.retransmissions;
+        self.congestion_events = totals.congestion_events;
         self.plaintext_frames = transport.datagrams.plaintext_frames();
         self.large_datagrams = transport.datagrams.large_frames();
         self.counters = transport.datagrams.counters(work);

@@ -18,6 +18,7 @@ mod queue;
 mod receiver;
 mod rtt;
 mod sender;
+mod stats;
 
 use core::time::Duration;
 
@@ -25,6 +26,8 @@ pub(crate) use lanes::Lane;
 pub(crate) use receiver::Receiver;
 pub(crate) use rtt::Rtt;
 pub(crate) use sender::{Scratch, Sender};
+pub use stats::PathStats;
+pub(crate) use stats::Totals;
 
 use crate::SocketPeer;
 pub(crate) use crate::protocols::path::{

@@ -22,7 +22,8 @@ use hashbrown::hash_map::{Entry, HashMap};
 use super::frame::{Frame, FrameKind};
 use super::order;
 use super::path::{
-    Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, Receiver, Rtt, Scratch, Sender,
+    Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, PathStats, Receiver, Rtt, Scratch,
+    Sender, Totals,
 };
 use super::recycling::Recycler;
 use crate::SocketPeer;
@@ -131,6 +132,8 @@ pub(crate) struct Paths {
     /// The number of messages, frames and chunks that were dropped, apart from those counted in
     /// `discarded`.
     pub(crate) dropped: u64,
+    /// The counters of the paths that were removed.
+    removed: Totals,
 }
 
 struct Path {
@@ -222,6 +225,17 @@ impl Paths {
 
     pub(crate) fn rtt(&self, peer: SocketPeer) -> Option<Duration> {
         self.sender(peer)?.rtt.measured()
+    }
+
+    pub(crate) fn stats(&self, peer: SocketPeer) -> Option<PathStats> {
+        self.sender(peer).map(Sender::stats)
+    }
+
+    /// The counters of all paths that the node has had.
+    pub(crate) fn totals(&self) -> Totals {
+        let mut totals = self.removed;
+        self.table.values().for_each(|path| totals.include(path.sender.stats()));
+        totals
     }
 
     pub(crate) fn handle_timeout(&mut self, now: Duration) {
@@ -471,6 +485,7 @@ impl Paths {
                 self.first_number = self.first_number.max(path.sender.next_number());
                 self.reordered -= path.receiver.buffered();
                 self.dropped += u64::from(path.receiver.buffered() > 0);
+                self.removed.include(path.sender.stats());
                 self.table.remove(peer);
             }
             false

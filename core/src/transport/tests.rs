@@ -180,6 +180,11 @@ fn frames_for_a_peer_that_stops_answering_are_counted() {
         one.flush(now, |_, _| {});
     }
     assert!(!one.paths.is_open(peer(2)) && one.paths.dropped > 0);
+
+    assert_eq!(one.paths.stats(peer(2)).map(|it| it.retransmissions), Some(8));
+    one.review(60_000 * MS, |_| false);
+    assert_eq!(one.paths.stats(peer(2)), None);
+    assert_eq!(one.paths.totals().retransmissions, 8, "the totals outlive the path");
 }
 
 #[test]

@@ -118,6 +118,12 @@ pub(super) fn of(status: &Status) -> String {
             status.totals.plaintext,
         ),
         ("dropped_frames", "Frames and chunks that a path dropped.", status.totals.dropped_frames),
+        ("retransmissions", "Packets that a path sent again.", status.totals.retransmissions),
+        (
+            "congestion_events",
+            "Reductions of a congestion window.",
+            status.totals.congestion_events,
+        ),
         ("requests", "Requests to the state machine.", work.requests),
         ("timers", "Timers that fired.", work.timers),
         (

@@ -190,6 +190,34 @@ pub struct Member {
     /// it is behind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
+    /// The path to the member, once this node has sent data on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path: Option<Path>,
+}
+
+/// The reliable channel to a member; see [`cluster::PathStats`].
+#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
+pub struct Path {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_rtt_ms: Option<f64>,
+    pub window: u64,
+    pub in_flight: u64,
+    pub sent_packets: u64,
+    pub retransmissions: u64,
+    pub congestion_events: u64,
+}
+
+impl From<cluster::PathStats> for Path {
+    fn from(stats: cluster::PathStats) -> Self {
+        Self {
+            min_rtt_ms: stats.min_rtt.map(|rtt| rtt.as_micros() as f64 / 1000.0),
+            window: stats.window,
+            in_flight: stats.in_flight,
+            sent_packets: stats.sent_packets,
+            retransmissions: stats.retransmissions,
+            congestion_events: stats.congestion_events,
+        }
+    }
 }
 
 impl Member {
@@ -215,6 +243,7 @@ impl Member {
             lagging: false,
             skipped: false,
             clock_offset_ms: None,
+            path: None,
         }
     }
 
@@ -414,6 +443,12 @@ pub struct Totals {
     /// had stopped answering.
     #[serde(default)]
     pub dropped_frames: u64,
+    /// Packets that the paths have retransmitted.
+    #[serde(default)]
+    pub retransmissions: u64,
+    /// How often a path has reduced its congestion window.
+    #[serde(default)]
+    pub congestion_events: u64,
     /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,
     /// Control socket and HTTP clients that were disconnected as too slow.

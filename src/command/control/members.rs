@@ -229,6 +229,7 @@ mod tests {
             lagging: false,
             skipped: false,
             clock_offset_ms: None,
+            path: None,
         };
         let older = Member { peer: "127.0.0.100:7101#1".into(), changed: 0, ..member.clone() };
         let columns = columns(&[member.clone(), older], 10_000).remove(0);

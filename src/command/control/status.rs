@@ -1,5 +1,6 @@
 //! `rumormill status`: the health of a running node.
 
+mod paths;
 mod placement;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,9 @@ pub(crate) struct Arguments {
     /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
+    /// Also print the round trip, congestion window and retransmissions of the path to each member
+    #[arg(long)]
+    paths: bool,
 }
 
 /// The fields of the node's status that the text output shows.
@@ -150,6 +154,9 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             ));
         }
         troubles(&shown.members).for_each(|line| output.say(line));
+        if arguments.paths {
+            paths::lines(&shown.members).into_iter().for_each(|line| output.say(line));
+        }
         if let Some(Connections { incoming, outgoing, failed, rejected, .. }) = shown.connections {
             let (failed, rejected) = (count(failed), count(rejected));
             output.say(format_args!("TCP connections: {incoming} incoming, {outgoing} outgoing; {failed} failed, {rejected} rejected"));

@@ -68,6 +68,8 @@ pub(super) struct Congestion {
     queue_delay: Duration,
     /// The time at which everything sent so far would have left at the pacing rate.
     idle_at: Duration,
+    /// How often the window was reduced.
+    pub(super) events: u64,
 }
 
 impl Congestion {
@@ -84,6 +86,7 @@ impl Congestion {
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
             idle_at: Duration::ZERO,
+            events: 0,
         }
     }
 
@@ -139,6 +142,7 @@ impl Congestion {
             self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
             (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
             self.recovery = next;
+            self.events += 1;
         }
     }
 
@@ -154,6 +158,7 @@ impl Congestion {
             let drained = self.window.min(DRAINED * self.datagram);
             (self.window, self.draining) = ((self.window / 2).max(drained), next);
             self.window_before_loss = 0;
+            self.events += 1;
             // So small a window cannot fill a queue, so the delay has another cause.
             if self.window == drained {
                 self.accepted_delay = delay;
@@ -165,6 +170,7 @@ impl Congestion {
     pub(super) fn on_persistent_congestion(&mut self) {
         self.slow_start_threshold = self.slow_start_threshold.min(self.window).max(self.window / 2);
         self.window = MINIMUM * self.datagram;
+        self.events += 1;
         self.window_before_loss = 0;
     }
 

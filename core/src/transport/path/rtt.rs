@@ -65,6 +65,10 @@ impl Rtt {
         self.smoothed
     }
 
+    pub(super) fn least(&self) -> Option<Duration> {
+        self.is_measured.then_some(self.least)
+    }
+
     /// By how much the latest sample exceeds the least.
     pub(super) fn delay(&self) -> Duration {
         self.latest - self.least

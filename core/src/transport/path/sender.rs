@@ -18,7 +18,7 @@ use super::congestion::Congestion;
 use super::lanes::Lanes;
 use super::mtu::Mtu;
 use super::queue::SendQueue;
-use super::{Message, MtuMessage, Rtt};
+use super::{Message, MtuMessage, PathStats, Rtt};
 use crate::SocketPeer;
 use crate::protocols::path::{
     Ack, Bulk, Data, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer,
@@ -59,6 +59,8 @@ pub(crate) struct Sender {
     /// The reduced chunk length on a path that drops large datagrams, and when the reduction
     /// expires.
     reduced: Option<(usize, Duration)>,
+    sent_packets: u64,
+    retransmissions: u64,
 }
 
 /// The buffers that all paths share.
@@ -113,6 +115,20 @@ impl Sender {
             sent_at: Duration::ZERO,
             loss_deadline: Duration::MAX,
             reduced: None,
+            sent_packets: 0,
+            retransmissions: 0,
+        }
+    }
+
+    pub(crate) fn stats(&self) -> PathStats {
+        PathStats {
+            rtt: self.rtt.measured(),
+            min_rtt: self.rtt.least(),
+            window: self.congestion.window() as u64,
+            in_flight: self.in_flight() as u64,
+            sent_packets: self.sent_packets,
+            retransmissions: self.retransmissions,
+            congestion_events: self.congestion.events,
         }
     }
 
@@ -224,6 +240,7 @@ impl Sender {
         self.suspect_mtu_if_overdue(now);
         let capacity =
             self.bundle_size().map_or(limit, |it| it - OVERHEAD - self.buffer.floor_overhead());
+        let next_number = self.next_number();
         let (serial, data) = match self.buffer.probe(now) {
             Some(probe) => probe,
             None if self.release()? > now => return None,
@@ -258,6 +275,8 @@ impl Sender {
         };
         if let Some(data) = &data {
             self.congestion.on_sent(now, data.chunk.size(), self.rtt.smoothed());
+            self.sent_packets += 1;
+            self.retransmissions += u64::from(self.next_number() == next_number);
         }
         if scratch.budget.is_limited() && self.queue.len() == 0 {
             self.queue = SendQueue::default();

@@ -67,7 +67,9 @@ fn without_times(mut document: Value) -> Value {
         one => vec![one],
     } {
         let fields = object.as_object_mut().expect("an object");
-        fields.retain(|name, _| !["started", "seconds", "rtt_ms", "links"].contains(&&**name));
+        fields.retain(|name, _| {
+            !["started", "seconds", "rtt_ms", "path", "links"].contains(&&**name)
+        });
     }
     document
 }
