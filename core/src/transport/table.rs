@@ -354,8 +354,8 @@ impl Paths {
 
     /// Takes a round-trip time that a probe has measured.
     pub(super) fn measure(&mut self, now: Duration, peer: SocketPeer, sample: Duration) {
-        self.typical.update(sample);
-        self.with(now, peer, |path| path.sender.rtt.update(sample));
+        self.typical.update(now, sample);
+        self.with(now, peer, |path| path.sender.rtt.update(now, sample));
     }
 
     /// Handles a message of path MTU discovery, and returns the answer, if it needs one.
@@ -390,7 +390,7 @@ impl Paths {
                 sample
             });
         self.dropped += u64::from(received.is_none());
-        received.flatten().inspect(|sample| self.typical.update(*sample));
+        received.flatten().inspect(|sample| self.typical.update(now, *sample));
     }
 
     /// Adds a fragment to the frame that is being reassembled, and returns the frame once it is

@@ -128,6 +128,12 @@ impl Congestion {
             self.window += bytes;
             return;
         }
+        // A delay that has become the minimum is probably a longer route. It may also be a standing
+        // queue, so slow start resumes only at the pace of HyStart++'s conservative phase.
+        if self.window < self.slow_start_threshold && !rtt.shows_queue() {
+            self.window += bytes / 4;
+            return;
+        }
         self.acknowledged += bytes;
         if self.acknowledged >= self.window {
             self.acknowledged -= self.window;
@@ -146,12 +152,12 @@ impl Congestion {
         }
     }
 
-    /// Handles the round-trip sample of transmission `serial`. `delay` is the amount by which the
-    /// sample exceeded the minimum round-trip time. `next` is the next unused serial.
-    pub(super) fn on_delay(&mut self, serial: u64, next: u64, delay: Duration) {
+    /// Handles the round-trip sample of transmission `serial`. `next` is the next unused serial.
+    pub(super) fn on_delay(&mut self, serial: u64, next: u64, rtt: &Rtt) {
         if serial < self.recovery.max(self.draining) {
             return;
         }
+        let delay = rtt.total_delay();
         self.accepted_delay = self.accepted_delay.min(delay);
         self.queue_delay = delay - self.accepted_delay;
         if self.queue_delay > MAX_QUEUE {

@@ -1,15 +1,29 @@
 //! The estimate of a round-trip time (RFC 9002, 5).
+//!
+//! The minimum round trip covers only recent samples, as in BBR. Otherwise a route that has become
+//! longer would look like a permanent queue.
+//!
+//! A standing queue raises such a minimum, too. The limit on queueing delay is therefore measured
+//! from the minimum of all samples, so that a queue cannot raise its own limit.
 
 use core::time::Duration;
 
 use super::{ACK_DELAY, GRANULARITY};
+
+/// The minimum covers the current and the previous interval of this length. Together they make up
+/// BBR's 10 s.
+const INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rtt {
     smoothed: Duration,
     variation: Duration,
     latest: Duration,
+    /// The minimum of the current and the previous interval.
     least: Duration,
+    least_in_interval: Duration,
+    interval_ends_at: Duration,
+    least_ever: Duration,
     is_measured: bool,
 }
 
@@ -23,6 +37,9 @@ impl Default for Rtt {
             variation: smoothed / 2,
             latest: smoothed,
             least: smoothed,
+            least_in_interval: smoothed,
+            interval_ends_at: Duration::ZERO,
+            least_ever: smoothed,
             is_measured: false,
         }
     }
@@ -43,18 +60,28 @@ impl Rtt {
     /// quiet LAN, where every acknowledgement is delayed by about a hundred round trips.
     pub(super) fn adjust(&self, elapsed: Duration, delay: Duration) -> Duration {
         let adjusted = elapsed.checked_sub(delay.min(2 * ACK_DELAY)).unwrap_or(elapsed);
-        if self.is_measured { adjusted.max(self.least.min(elapsed)) } else { adjusted }
+        if self.is_measured { adjusted.max(self.least_ever.min(elapsed)) } else { adjusted }
     }
 
-    pub(crate) fn update(&mut self, sample: Duration) {
+    pub(crate) fn update(&mut self, now: Duration, sample: Duration) {
         self.latest = sample;
         if core::mem::replace(&mut self.is_measured, true) {
             self.variation = (3 * self.variation + self.smoothed.abs_diff(sample)) / 4;
             self.smoothed = (7 * self.smoothed + sample) / 8;
-            self.least = self.least.min(sample);
         } else {
-            (self.smoothed, self.variation, self.least) = (sample, sample / 2, sample);
+            self.smoothed = sample;
+            self.variation = sample / 2;
+            self.least_ever = sample;
+            self.least_in_interval = sample;
+            self.interval_ends_at = now;
         }
+        if self.interval_ends_at <= now {
+            self.least = core::mem::replace(&mut self.least_in_interval, sample);
+            self.interval_ends_at = now + INTERVAL;
+        }
+        self.least = self.least.min(sample);
+        self.least_in_interval = self.least_in_interval.min(sample);
+        self.least_ever = self.least_ever.min(sample);
     }
 
     pub(crate) fn measured(&self) -> Option<Duration> {
@@ -69,9 +96,9 @@ impl Rtt {
         self.is_measured.then_some(self.least)
     }
 
-    /// By how much the latest sample exceeds the least.
-    pub(super) fn delay(&self) -> Duration {
-        self.latest - self.least
+    /// By how much the latest sample exceeds the minimum of all samples.
+    pub(super) fn total_delay(&self) -> Duration {
+        self.latest - self.least_ever
     }
 
     /// Whether the round-trip time indicates queueing in the network. The threshold is taken from

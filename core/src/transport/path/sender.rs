@@ -338,8 +338,8 @@ impl Sender {
             }
         });
         if let Some(sample) = sample {
-            self.rtt.update(sample);
-            self.congestion.on_delay(ack.echo, self.buffer.next_serial(), self.rtt.delay());
+            self.rtt.update(now, sample);
+            self.congestion.on_delay(ack.echo, self.buffer.next_serial(), &self.rtt);
         }
         if is_answer {
             self.detect_losses(now);

@@ -11,7 +11,7 @@ use core::time::Duration;
 pub struct PathStats {
     /// The smoothed round-trip time. `None` before the first measurement.
     pub rtt: Option<Duration>,
-    /// The minimum round-trip time. The difference to `rtt` is the time spent in queues.
+    /// The minimum of the recent round trips. The difference to `rtt` is the time spent in queues.
     pub min_rtt: Option<Duration>,
     /// The congestion window: the limit on the bytes in flight.
     #[doc(alias = "cwnd")]

@@ -1,6 +1,9 @@
 //! Tests the sender and the receiver of a *path*, the reliable channel to one peer, over a
 //! simulated link that delays and drops packets. A *chunk* is the data in one packet.
 
+mod bottleneck;
+mod congestion;
+
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
