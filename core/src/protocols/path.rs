@@ -82,8 +82,8 @@ pub(crate) const SMALL: usize = 400;
 /// asks for an acknowledgement.
 type Transmission = (u64, Option<Data>);
 
-/// The sending end of a path. `T` is the caller's type for send times, which this buffer stores but
-/// never interprets.
+/// The sending end of a path. `T` is the caller's record of a transmission, such as its send time,
+/// which this buffer stores but never interprets.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct SendBuffer<T> {
     /// What is left of a message that is sent in fragments.
@@ -319,9 +319,9 @@ impl<T: Copy + Default> SendBuffer<T> {
         (self.in_flight > 0).then_some(if self.is_reordered { Timer::Loss } else { Timer::Probe })
     }
 
-    /// Marks overtaken chunks as lost if they are overdue. `is_overdue` gets a chunk's send time,
+    /// Marks overtaken chunks as lost if they are overdue. `is_overdue` gets a chunk's record,
     /// its serial, and the serial of the next transmission.
-    pub fn detect_losses(&mut self, mut is_overdue: impl FnMut(T, u64, u64) -> bool) {
+    pub fn detect_losses(&mut self, mut is_overdue: impl FnMut(&mut T, u64, u64) -> bool) {
         let (serial, end) = self.overtaken;
         self.is_reordered = false;
         for (sent, _) in self.flight.iter_mut().zip(self.floor..end) {
@@ -329,7 +329,7 @@ impl<T: Copy + Default> SendBuffer<T> {
                 break;
             } else if sent.serial >= serial || sent.state != State::InFlight {
                 continue;
-            } else if !is_overdue(sent.at, sent.serial, self.serial) {
+            } else if !is_overdue(&mut sent.at, sent.serial, self.serial) {
                 self.is_reordered = true;
                 continue;
             }

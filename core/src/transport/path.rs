@@ -13,6 +13,7 @@
 
 mod congestion;
 mod lanes;
+mod losses;
 mod mtu;
 mod queue;
 mod receiver;

@@ -7,6 +7,12 @@
 //! While a queue is building up, the window grows only half as fast, since a cluster sends many
 //! flows through the same link.
 //!
+//! Reno cannot fill a long link that loses packets at random. So the controller has a second mode,
+//! as YeAH-TCP has (Baiocchi and others, 2007). It is in this *fast mode* while no queue shows and
+//! the [losses](super::losses) look random. A loss then leaves the window unchanged, and the window
+//! grows by a quarter per round trip, which is BBR's probing gain. Unlike YeAH-TCP, the controller
+//! does not use the fast mode on a link without random loss, where it would displace other flows.
+//!
 //! A router with a large buffer drops no packets, but can delay the failure detector's probes by
 //! seconds. The controller therefore also reacts to queueing delay: moderate delay pauses slow
 //! start, and high delay halves the window. Delay that persists at a small window has another
@@ -19,6 +25,7 @@
 
 use core::time::Duration;
 
+use super::losses::Losses;
 use super::{GRANULARITY, Rtt};
 
 /// The window of a new path, and the longest burst, in datagrams.
@@ -68,6 +75,7 @@ pub(super) struct Congestion {
     queue_delay: Duration,
     /// The time at which everything sent so far would have left at the pacing rate.
     idle_at: Duration,
+    pub(super) losses: Losses,
     /// How often the window was reduced.
     pub(super) events: u64,
 }
@@ -86,6 +94,7 @@ impl Congestion {
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
             idle_at: Duration::ZERO,
+            losses: Losses::default(),
             events: 0,
         }
     }
@@ -121,6 +130,7 @@ impl Congestion {
         in_flight: usize,
         rtt: &Rtt,
     ) {
+        self.losses.on_acknowledged();
         if serial < self.recovery || 2 * in_flight < self.window {
             return;
         }
@@ -130,7 +140,8 @@ impl Congestion {
         }
         // A delay that has become the minimum is probably a longer route. It may also be a standing
         // queue, so slow start resumes only at the pace of HyStart++'s conservative phase.
-        if self.window < self.slow_start_threshold && !rtt.shows_queue() {
+        let resumes_slow_start = self.window < self.slow_start_threshold && !rtt.shows_queue();
+        if resumes_slow_start || self.is_in_fast_mode(rtt) {
             self.window += bytes / 4;
             return;
         }
@@ -142,8 +153,14 @@ impl Congestion {
     }
 
     /// Handles the loss of transmission `serial`. `next` is the next unused serial.
-    pub(super) fn on_lost(&mut self, serial: u64, next: u64) {
-        if serial >= self.recovery {
+    pub(super) fn on_lost(&mut self, serial: u64, next: u64, was_in_spike: bool, rtt: &Rtt) {
+        self.losses.on_lost();
+        // A visible queue ends the fast mode anyway. If all its losses voted, each overshoot would
+        // erase the evidence of random loss.
+        if serial >= self.recovery || !rtt.shows_queue() {
+            self.losses.vote(serial, was_in_spike);
+        }
+        if serial >= self.recovery && !self.is_in_fast_mode(rtt) {
             self.window_before_loss = self.window_before_loss.max(self.window);
             self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
             (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
@@ -154,6 +171,7 @@ impl Congestion {
 
     /// Handles the round-trip sample of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_delay(&mut self, serial: u64, next: u64, rtt: &Rtt) {
+        self.losses.on_delay(rtt.delay());
         if serial < self.recovery.max(self.draining) {
             return;
         }
@@ -178,6 +196,10 @@ impl Congestion {
         self.window = MINIMUM * self.datagram;
         self.events += 1;
         self.window_before_loss = 0;
+    }
+
+    fn is_in_fast_mode(&self, rtt: &Rtt) -> bool {
+        self.losses.are_random() && rtt.is_long() && !rtt.shows_queue()
     }
 
     /// The time that sending `bytes` takes at the pacing rate. That rate is 2 windows per round

@@ -14,6 +14,10 @@ use super::{ACK_DELAY, GRANULARITY};
 /// BBR's 10 s.
 const INTERVAL: Duration = Duration::from_secs(5);
 
+/// A path with at least this round trip is *long*. On a shorter path, the queues of switches are
+/// smaller than the noise of the samples.
+const LONG: Duration = Duration::from_millis(10);
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rtt {
     smoothed: Duration,
@@ -101,6 +105,15 @@ impl Rtt {
         self.latest - self.least_ever
     }
 
+    /// By how much the latest sample exceeds the recent minimum.
+    pub(super) fn delay(&self) -> Duration {
+        self.latest - self.least
+    }
+
+    pub(super) fn is_long(&self) -> bool {
+        self.is_measured && self.least >= LONG
+    }
+
     /// Whether the round-trip time indicates queueing in the network. The threshold is taken from
     /// HyStart++ (RFC 9406, 4.3).
     pub(super) fn shows_queue(&self) -> bool {
@@ -109,9 +122,11 @@ impl Rtt {
 
     /// The time after which an unacknowledged packet counts as lost, if a later packet has arrived.
     /// It allows for reordering by a quarter of a round trip (RFC 8985), or by the measured jitter
-    /// if that is greater.
+    /// if that is greater. A long path allows an eighth (RFC 9002), since each gap holds up its
+    /// whole send window.
     pub(super) fn loss_delay(&self) -> Duration {
-        let reordering = (self.smoothed / 4).max(2 * self.variation).max(GRANULARITY);
+        let parts = if self.is_long() { 8 } else { 4 };
+        let reordering = (self.smoothed / parts).max(2 * self.variation).max(GRANULARITY);
         self.smoothed.max(self.latest) + reordering
     }
 

@@ -51,7 +51,7 @@ pub(crate) struct Sender {
     pub(crate) lanes: Lanes,
     /// Whether the peer is known to support paths. Until then, bulk frames wait.
     pub(crate) is_open: bool,
-    buffer: SendBuffer<Duration>,
+    buffer: SendBuffer<Transmission>,
     sent_at: Duration,
     /// If a later chunk is acknowledged first, the earlier chunk is declared lost after a short
     /// wait. This is when the next such wait ends, or `Duration::MAX` if there is none.
@@ -61,6 +61,15 @@ pub(crate) struct Sender {
     reduced: Option<(usize, Duration)>,
     sent_packets: u64,
     retransmissions: u64,
+}
+
+/// What the sender remembers about the latest transmission of a chunk.
+#[derive(Clone, Copy, Default)]
+struct Transmission {
+    at: Duration,
+    /// Whether the packets around this one met a full queue. `None` until a later packet has
+    /// overtaken this one.
+    was_in_spike: Option<bool>,
 }
 
 /// The buffers that all paths share.
@@ -240,11 +249,12 @@ impl Sender {
         self.suspect_mtu_if_overdue(now);
         let capacity =
             self.bundle_size().map_or(limit, |it| it - OVERHEAD - self.buffer.floor_overhead());
+        let sent = Transmission { at: now, was_in_spike: None };
         let next_number = self.next_number();
-        let (serial, data) = match self.buffer.probe(now) {
+        let (serial, data) = match self.buffer.probe(sent) {
             Some(probe) => probe,
             None if self.release()? > now => return None,
-            None => self.buffer.send(now, limit, capacity, |number, limit| {
+            None => self.buffer.send(sent, limit, capacity, |number, limit| {
                 let shared = match (self.queue.len(), self.bulk.bytes()) {
                     // With a memory limit, always copy: a slice would keep its whole frame in
                     // memory.
@@ -303,7 +313,7 @@ impl Sender {
     /// would first fill the whole congestion window with bundles that the path drops.
     fn suspect_mtu_if_overdue(&mut self, now: Duration) {
         if self.bundle_size().is_some()
-            && self.buffer.first_sent_at().is_some_and(|at| at + self.rtt.probe_timeout() <= now)
+            && self.buffer.first_sent_at().is_some_and(|it| it.at + self.rtt.probe_timeout() <= now)
         {
             self.mtu.discovery.on_loss();
         }
@@ -325,7 +335,7 @@ impl Sender {
     pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
         let (in_flight, mut sample) = (self.buffer.in_flight, None);
         let has_probed = self.buffer.timeouts > 0;
-        let is_answer = self.buffer.on_ack(ack, |serial, at, size| {
+        let is_answer = self.buffer.on_ack(ack, |serial, Transmission { at, .. }, size| {
             self.congestion.on_acknowledged(serial, size, in_flight, &self.rtt);
             if serial == ack.echo {
                 sample = Some(self.rtt.adjust(now - at, ack.delay));
@@ -351,11 +361,13 @@ impl Sender {
     /// older than the loss delay, since it might otherwise just be reordered.
     fn detect_losses(&mut self, now: Duration) {
         self.loss_deadline = Duration::MAX;
-        self.buffer.detect_losses(|at, serial, next| {
-            let deadline = at + self.rtt.loss_delay();
+        self.buffer.detect_losses(|sent, serial, next| {
+            let losses = &self.congestion.losses;
+            let was_in_spike = *sent.was_in_spike.get_or_insert_with(|| losses.is_in_spike());
+            let deadline = sent.at + self.rtt.loss_delay();
             match deadline <= now {
                 true => {
-                    self.congestion.on_lost(serial, next);
+                    self.congestion.on_lost(serial, next, was_in_spike, &self.rtt);
                     self.mtu.discovery.on_loss();
                 }
                 false => self.loss_deadline = self.loss_deadline.min(deadline),

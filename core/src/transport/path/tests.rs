@@ -3,6 +3,7 @@
 
 mod bottleneck;
 mod congestion;
+mod cubic;
 
 use alloc::collections::BTreeMap;
 use alloc::vec;

@@ -2,6 +2,7 @@
 //! same result in every run.
 
 use super::bottleneck::{Bottleneck, Flow, MS, Path};
+use super::cubic::Cubic;
 
 #[test]
 fn a_longer_route_becomes_the_new_minimum() {
@@ -25,4 +26,58 @@ fn a_standing_queue_does_not_raise_its_own_limit() {
         assert!(link.idle_at < link.now + 250 * MS, "at {:?}", link.now);
     }
     assert!(link.drop_rate() == 0.0);
+}
+
+#[test]
+fn random_loss_leaves_a_path_half_of_a_long_link() {
+    for (rate, rtt, loss) in
+        [(30.0, 80, 0.01), (30.0, 80, 0.02), (20.0, 200, 0.01), (5.0, 80, 0.01)]
+    {
+        let mut link = Bottleneck::new(rate, rtt * MS, 50 * MS);
+        link.loss = loss;
+        link.jitter = MS;
+        let shares = link.run(20, &mut [&mut Path::new()]);
+        assert!(shares[0] > 0.5, "{rate} Mbit/s, {rtt} ms, {loss}: {shares:?}");
+    }
+}
+
+#[test]
+fn heavy_loss_counts_as_congestion() {
+    let mut link = Bottleneck::new(30.0, 80 * MS, 50 * MS);
+    link.loss = 0.06;
+    assert!(link.run(20, &mut [&mut Path::new()])[0] < 0.05);
+}
+
+#[test]
+fn cubic_keeps_a_third_of_a_link_even_after_a_time_of_random_loss() {
+    for (rate, rtt, queue) in
+        [(10.0, 20, 3), (30.0, 80, 3), (30.0, 20, 1), (10.0, 80, 50), (10.0, 80, 300)]
+    {
+        for earlier_loss in [0.0, 0.01] {
+            let mut link = Bottleneck::new(rate, rtt * MS, queue * MS);
+            let mut path = Path::new();
+            link.loss = earlier_loss;
+            link.run(5, &mut [&mut path]);
+            link.loss = 0.0;
+            let shares = link.run(40, &mut [&mut path, &mut Cubic::new()]);
+            assert!(
+                shares[1] > 1.0 / 3.0,
+                "{rate} Mbit/s, {rtt} ms, queue of {queue} ms: {shares:?}"
+            );
+        }
+    }
+}
+
+/// The baselines are the drop rates of a controller that takes every loss for congestion.
+#[test]
+fn eight_paths_do_not_flood_a_link() {
+    for (rate, rtt, queue, baseline) in
+        [(10.0, 20, 20, 0.046), (10.0, 80, 3, 0.039), (50.0, 80, 3, 0.0049)]
+    {
+        let mut link = Bottleneck::new(rate, rtt * MS, queue * MS);
+        let mut paths = [(); 8].map(|()| Path::new());
+        link.run(20, &mut paths.each_mut().map(|it| it as &mut dyn Flow));
+        let ratio = link.drop_rate() / baseline;
+        assert!((0.1..1.5).contains(&ratio), "{rate} Mbit/s, {rtt} ms: {ratio}");
+    }
 }
