@@ -13,6 +13,7 @@
 
 mod congestion;
 mod lanes;
+mod lateness;
 mod losses;
 mod mtu;
 mod queue;

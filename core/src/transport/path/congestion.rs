@@ -25,6 +25,7 @@
 
 use core::time::Duration;
 
+use super::lateness::Lateness;
 use super::losses::Losses;
 use super::{GRANULARITY, Rtt};
 
@@ -75,6 +76,7 @@ pub(super) struct Congestion {
     queue_delay: Duration,
     /// The time at which everything sent so far would have left at the pacing rate.
     idle_at: Duration,
+    pub(super) lateness: Lateness,
     pub(super) losses: Losses,
     /// How often the window was reduced.
     pub(super) events: u64,
@@ -94,6 +96,7 @@ impl Congestion {
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
             idle_at: Duration::ZERO,
+            lateness: Lateness::default(),
             losses: Losses::default(),
             events: 0,
         }
@@ -105,7 +108,8 @@ impl Congestion {
 
     /// The earliest time at which pacing allows the next datagram, or `None` if the window is full.
     pub(super) fn release(&self, in_flight: usize, rtt: Duration) -> Option<Duration> {
-        let burst = self.time_for(INITIAL * self.datagram, rtt).max(2 * GRANULARITY);
+        let driver_period = self.lateness.usual().max(2 * GRANULARITY);
+        let burst = self.time_for(INITIAL * self.datagram, rtt).max(driver_period);
         (in_flight < self.window).then(|| self.idle_at.saturating_sub(burst))
     }
 

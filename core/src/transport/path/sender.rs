@@ -218,6 +218,15 @@ impl Sender {
         self.buffer.has_chunk(has_new && fits).then(release)?
     }
 
+    /// Whether a chunk may be sent now. If only pacing delays the chunk, records when it is due.
+    fn may_send(&mut self, now: Duration) -> bool {
+        let Some(due_at) = self.release() else { return false };
+        if due_at > now {
+            self.congestion.lateness.on_paced(due_at);
+        }
+        due_at <= now
+    }
+
     /// Fires the loss timer or the probe timer. If the peer has stopped answering, the path is
     /// cleared and closed.
     pub(crate) fn handle_timeout(&mut self, now: Duration) {
@@ -242,6 +251,7 @@ impl Sender {
         limit: usize,
         scratch: &mut Scratch,
     ) -> Option<Packet> {
+        self.congestion.lateness.on_poll(now);
         let limit = self.congestion.packet_limit(limit);
         // Reserve space for the part of the header that grows with the number of chunks in flight.
         // Full packets then all have the same length, and can be sent as a batch.
@@ -253,7 +263,7 @@ impl Sender {
         let next_number = self.next_number();
         let (serial, data) = match self.buffer.probe(sent) {
             Some(probe) => probe,
-            None if self.release()? > now => return None,
+            None if !self.may_send(now) => return None,
             None => self.buffer.send(sent, limit, capacity, |number, limit| {
                 let shared = match (self.queue.len(), self.bulk.bytes()) {
                     // With a memory limit, always copy: a slice would keep its whole frame in

@@ -81,3 +81,13 @@ fn eight_paths_do_not_flood_a_link() {
         assert!((0.1..1.5).contains(&ratio), "{rate} Mbit/s, {rtt} ms: {ratio}");
     }
 }
+
+#[test]
+fn a_driver_that_runs_rarely_fills_a_link() {
+    for period in [4, 16, 33] {
+        let mut path = Path::new();
+        path.period = period * MS;
+        let shares = Bottleneck::new(50.0, 32 * MS, 50 * MS).run(10, &mut [&mut path]);
+        assert!(shares[0] > 0.7, "every {period} ms: {shares:?}");
+    }
+}
