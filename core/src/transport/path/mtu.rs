@@ -2,6 +2,10 @@
 //! path uses the larger packet size that [`MtuDiscovery`] has found.
 //!
 //! There is no timer: a probe only ever follows data, so an idle path sends none.
+//!
+//! A probe can succeed on a path that passes only some large packets, such as a bond of links with
+//! different MTUs. So a newly confirmed size is on *trial*. A loss during the trial is blamed on the
+//! size, and each failed trial in a row makes the next probe wait four times as long.
 
 use core::time::Duration;
 
@@ -16,10 +20,18 @@ const MIN_WINDOW: usize = 4 * LARGEST;
 /// size is then tried every ten minutes (RFC 8899, 5.1.1).
 const LONGEST_INTERVAL: Duration = Duration::from_secs(200);
 
+/// The number of large packets in a trial. They fill the path's send window, so an early loss is
+/// detected before the trial ends.
+const TRIAL: u32 = 128;
+
 #[derive(Default)]
 pub(crate) struct Mtu {
     pub(crate) discovery: MtuDiscovery,
     probed_at: Duration,
+    /// The large packets that were sent since the size was confirmed.
+    sent: u32,
+    /// The number of trials in a row that have failed.
+    failures: u32,
 }
 
 impl Mtu {
@@ -27,6 +39,29 @@ impl Mtu {
     /// that the configured size applies.
     pub(super) fn size(&self, window: usize) -> Option<usize> {
         self.discovery.size().filter(|_| window >= MIN_WINDOW)
+    }
+
+    pub(super) fn is_on_trial(&self) -> bool {
+        self.sent < TRIAL
+    }
+
+    pub(super) fn on_large_packet(&mut self) {
+        self.sent = self.sent.saturating_add(1);
+    }
+
+    /// Returns to the configured size after a loss. `was_on_trial` says whether the lost packet was
+    /// part of a trial.
+    pub(super) fn on_loss(&mut self, was_on_trial: bool) {
+        if self.discovery.size().is_none() {
+            return;
+        }
+        if was_on_trial {
+            self.failures = self.failures.saturating_add(1);
+        } else if !self.is_on_trial() {
+            self.failures = 0;
+        }
+        self.sent = 0;
+        self.discovery.on_loss();
     }
 
     /// Whether a path carries enough data to gain from large packets.
@@ -43,7 +78,8 @@ impl Mtu {
         base: usize,
         timeout: Duration,
     ) -> Option<MtuMessage> {
-        let interval = timeout.saturating_mul(self.discovery.backoff()).min(LONGEST_INTERVAL);
+        let backoff = self.discovery.backoff().max(4_u32.saturating_pow(self.failures));
+        let interval = timeout.saturating_mul(backoff).min(LONGEST_INTERVAL);
         if now < self.probed_at + interval {
             return None;
         }

@@ -70,6 +70,8 @@ struct Transmission {
     /// Whether the packets around this one met a full queue. `None` until a later packet has
     /// overtaken this one.
     was_in_spike: Option<bool>,
+    /// Whether the packet was sent with a size that was on [trial](super::mtu).
+    was_on_trial: bool,
 }
 
 /// The buffers that all paths share.
@@ -259,7 +261,9 @@ impl Sender {
         self.suspect_mtu_if_overdue(now);
         let capacity =
             self.bundle_size().map_or(limit, |it| it - OVERHEAD - self.buffer.floor_overhead());
-        let sent = Transmission { at: now, was_in_spike: None };
+        let may_bundle = self.bundle_size().is_some();
+        let was_on_trial = may_bundle && self.mtu.is_on_trial();
+        let sent = Transmission { at: now, was_in_spike: None, was_on_trial };
         let next_number = self.next_number();
         let (serial, data) = match self.buffer.probe(sent) {
             Some(probe) => probe,
@@ -295,6 +299,9 @@ impl Sender {
         };
         if let Some(data) = &data {
             self.congestion.on_sent(now, data.chunk.size(), self.rtt.smoothed());
+            if may_bundle && data.length() > limit {
+                self.mtu.on_large_packet();
+            }
             self.sent_packets += 1;
             self.retransmissions += u64::from(self.next_number() == next_number);
         }
@@ -323,9 +330,10 @@ impl Sender {
     /// would first fill the whole congestion window with bundles that the path drops.
     fn suspect_mtu_if_overdue(&mut self, now: Duration) {
         if self.bundle_size().is_some()
-            && self.buffer.first_sent_at().is_some_and(|it| it.at + self.rtt.probe_timeout() <= now)
+            && let Some(first) = self.buffer.first_sent_at()
+            && first.at + self.rtt.probe_timeout() <= now
         {
-            self.mtu.discovery.on_loss();
+            self.mtu.on_loss(first.was_on_trial);
         }
     }
 
@@ -377,8 +385,11 @@ impl Sender {
             let deadline = sent.at + self.rtt.loss_delay();
             match deadline <= now {
                 true => {
-                    self.congestion.on_lost(serial, next, was_in_spike, &self.rtt);
-                    self.mtu.discovery.on_loss();
+                    // Like a lost MTU probe, a failed trial is no sign of congestion (RFC 8899, 3).
+                    if !sent.was_on_trial || self.rtt.shows_queue() {
+                        self.congestion.on_lost(serial, next, was_in_spike, &self.rtt);
+                    }
+                    self.mtu.on_loss(sent.was_on_trial);
                 }
                 false => self.loss_deadline = self.loss_deadline.min(deadline),
             }

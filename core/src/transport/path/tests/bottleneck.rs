@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
+use crate::protocols::path::MtuDiscovery;
 use crate::transport::path::{Bulk, Packet, Receiver, Rtt, Scratch, Sender};
 
 pub(super) const MS: Duration = Duration::from_millis(1);
@@ -23,6 +24,8 @@ pub(super) struct Bottleneck {
     /// The longest wait in the queue.
     queue: Duration,
     pub(super) loss: f64,
+    /// The probability that a packet of more than 1,500 bytes is lost.
+    pub(super) large_loss: f64,
     /// The longest random delay. It does not reorder the packets of a flow.
     pub(super) jitter: Duration,
     pub(super) idle_at: Duration,
@@ -44,6 +47,7 @@ impl Bottleneck {
             rtt,
             queue,
             loss: 0.0,
+            large_loss: 0.0,
             jitter: 2 * STEP,
             idle_at: Duration::ZERO,
             offered: 0,
@@ -73,6 +77,9 @@ impl Bottleneck {
 
     /// When a packet that is sent now arrives; `None` if it is lost.
     pub(super) fn pass(&mut self, bytes: usize) -> Option<Duration> {
+        if bytes > 1500 && self.random.random_bool(self.large_loss) {
+            return None;
+        }
         self.offered += 1;
         if self.idle_at > self.now + self.queue {
             self.dropped += 1;
@@ -93,6 +100,7 @@ pub(super) struct Path {
     /// The time between two runs of the sender's driver.
     pub(super) period: Duration,
     runs_at: Duration,
+    pub(super) discovers_mtu: bool,
     outbound: VecDeque<(Duration, Packet)>,
     inbound: VecDeque<(Duration, Packet)>,
 }
@@ -106,6 +114,7 @@ impl Path {
             receiver: Receiver::new(true),
             scratch: Scratch::default(),
             period: STEP,
+            discovers_mtu: false,
             runs_at: Duration::ZERO,
             outbound: VecDeque::new(),
             inbound: VecDeque::new(),
@@ -116,6 +125,7 @@ impl Path {
         let now = link.now;
         while let Some((_, packet)) = self.inbound.pop_front_if(|it| it.0 <= now) {
             packet.ack.and_then(|ack| self.sender.on_ack(now, &ack));
+            packet.mtu.and_then(|answer| self.sender.mtu.discovery.on_message(answer));
         }
         self.sender.handle_timeout(now);
         while self.sender.bulk.bytes() < 2 << 20 {
@@ -125,12 +135,22 @@ impl Path {
             let bytes = packet.data.as_ref().map_or(0, |data| data.chunk.size());
             self.outbound.extend(link.pass(bytes).map(|at| (at, packet)));
         }
+        if self.discovers_mtu
+            && let Some(probe) = self.sender.take_mtu_probe(now, DATAGRAM)
+        {
+            let packet = Packet { mtu: Some(probe), ..Packet::default() };
+            self.outbound.extend(link.pass(probe.padding()).map(|at| (at, packet)));
+        }
     }
 
     fn receive(&mut self, link: &Bottleneck) -> usize {
         let now = link.now;
         let mut delivered = 0;
         while let Some((_, packet)) = self.outbound.pop_front_if(|it| it.0 <= now) {
+            if let Some(probe) = packet.mtu {
+                let mtu = MtuDiscovery::default().on_message(probe);
+                self.inbound.push_back((now + link.rtt / 2, Packet { mtu, ..Packet::default() }));
+            }
             if let Some(serial) = packet.serial {
                 self.receiver.on_packet(now, serial, packet.data, true, |it| delivered += it.len());
             }

@@ -91,3 +91,20 @@ fn a_driver_that_runs_rarely_fills_a_link() {
         assert!(shares[0] > 0.7, "every {period} ms: {shares:?}");
     }
 }
+
+#[test]
+fn mtu_discovery_backs_off_while_only_some_large_packets_pass() {
+    for large_loss in [0.5, 0.25, 0.06] {
+        let mut link = Bottleneck::new(100.0, 20 * MS, 100 * MS);
+        link.large_loss = large_loss;
+        let mut path = Path::new();
+        path.discovers_mtu = true;
+        let shares = link.run(5, &mut [&mut path]);
+        assert!(shares[0] > 0.75, "{large_loss}: {shares:?}");
+        assert!(path.sender.stats().retransmissions > 0);
+
+        link.large_loss = 0.0;
+        link.run(30, &mut [&mut path]);
+        assert!(path.sender.bundle_size().is_some(), "{large_loss}");
+    }
+}
