@@ -159,10 +159,12 @@ impl Congestion {
     /// Handles the loss of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_lost(&mut self, serial: u64, next: u64, was_in_spike: bool, rtt: &Rtt) {
         self.losses.on_lost();
-        // A visible queue ends the fast mode anyway. If all its losses voted, each overshoot would
-        // erase the evidence of random loss.
-        if serial >= self.recovery || !rtt.shows_queue() {
+        // A visible queue ends the fast mode anyway. If its losses voted, each overshoot and each
+        // change of route would leave a majority against random loss.
+        if !rtt.shows_queue() {
             self.losses.vote(serial, was_in_spike);
+        } else if serial >= self.recovery {
+            self.losses.forget_vote();
         }
         if serial >= self.recovery && !self.is_in_fast_mode(rtt) {
             self.window_before_loss = self.window_before_loss.max(self.window);

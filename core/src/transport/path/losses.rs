@@ -85,6 +85,11 @@ impl Losses {
         self.votes = (self.votes + vote).clamp(MIN_VOTES, MAX_VOTES);
     }
 
+    /// Forgets one vote for random loss, so that the majority ends on a link that has recovered.
+    pub(super) fn forget_vote(&mut self) {
+        self.votes -= i8::from(self.votes > 0);
+    }
+
     /// Whether the recent losses are moderate, and mostly unrelated to a queue.
     pub(super) fn are_random(&self) -> bool {
         self.votes > 0 && self.rate <= MAX_RATE

@@ -108,3 +108,17 @@ fn mtu_discovery_backs_off_while_only_some_large_packets_pass() {
         assert!(path.sender.bundle_size().is_some(), "{large_loss}");
     }
 }
+
+#[test]
+fn a_path_recovers_when_its_route_becomes_long_and_lossy() {
+    for rtt in [100 * MS, 202 * MS] {
+        let mut link = Bottleneck::new(10.0, 2 * MS, 50 * MS);
+        let mut path = Path::new();
+        link.run(1, &mut [&mut path]);
+        link.rtt = rtt;
+        link.loss = 0.01;
+        link.run(15, &mut [&mut path]);
+        let shares = link.run(10, &mut [&mut path]);
+        assert!(shares[0] > 0.5, "{rtt:?}: {shares:?}");
+    }
+}
