@@ -259,7 +259,8 @@ impl Transport {
                 let chunk = self.chunks.pop_front()?;
                 self.garbled += u64::from(self.unpack(from, chunk).is_err());
             }
-            let frame = self.arrived.take()?;
+            let mut frame = self.arrived.take()?;
+            self.limit_credit(from, &mut frame);
             if self.observe(now, from, &frame) {
                 return Some(frame);
             }
@@ -383,6 +384,18 @@ impl Transport {
             self.chunks.push_front(chunk);
         }
         Ok(())
+    }
+
+    /// Reduces the credit that a child in a broadcast tree grants to what the path to it needs.
+    /// More segments would only wait in queues, and overrun a child that applies backpressure.
+    fn limit_credit(&self, from: SocketPeer, frame: &mut Frame) {
+        if let Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message))) =
+            frame
+            && message.is_of_tree()
+            && let streams::Message::Want { credit, .. } = message
+        {
+            *credit = self.paths.credit(from).min(*credit);
+        }
     }
 
     /// Updates the path to `from` according to an incoming frame:

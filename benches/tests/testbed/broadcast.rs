@@ -80,6 +80,8 @@ fn a_member_that_stops_reading_or_crashes_harms_no_other() {
 #[test]
 fn a_member_that_joins_under_load_misses_no_later_message() {
     let mut testbed = Testbed::new(4, &Config::default(), ms(10), 4);
+    // The stream must outlast the join.
+    testbed.network.uplink = Some(Bottleneck { rate: 200e6, queue: ms(50) });
     send(&mut testbed, 1..2, 40, MEBIBYTE, AT_ONCE);
     testbed.run_until(ms(60_000), |it| it.sent(1) > 15);
     testbed.start(&Config::default());

@@ -262,7 +262,12 @@ impl EndpointBuilder {
         let members = members.cloned().unwrap_or_default();
         let system_time = Duration::from_millis(id.epoch().0);
         let id = members.successor(id, &config.name);
-        let mut node = config.node_with(config.announced_profile()?, id, seed_ids());
+        let mut node = config.node_with(
+            config.announced_profile()?,
+            config.streams_on_paths(),
+            id,
+            seed_ids(),
+        );
         node.protocol.delivery.streams.delivers_batches = config.budget().is_limited();
         // The protocols' random choices may reveal these 64 bits of the entropy. The other 192 bits
         // remain secret.

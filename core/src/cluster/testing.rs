@@ -32,7 +32,7 @@ impl Fixture {
     pub(crate) fn started(me: u16, others: &[u16]) -> Self {
         let (config, now) = (Config::default(), Duration::ZERO);
         let profile = config.announced_profile().expect("the defaults are valid");
-        let mut node = config.node_with(profile, peer(me), []);
+        let mut node = config.node_with(profile, config.streams_on_paths(), peer(me), []);
         others.iter().for_each(|it| node.neighborhood.add(peer(*it)).expect("it is new"));
         Host::new(TICK, 0).step(now, &mut node, crate::Event::Start).for_each(drop);
         let (mut view, (mut events, metrics)) =

@@ -120,6 +120,10 @@ pub use crate::protocols::streams::stream::{Offer, Stream, Subscriber};
 /// The upper bound on segment and message numbers. No node sends that many.
 const LAST: u64 = 1 << 62;
 
+/// The credit that suffices on a short path, in segments. A complete node uses more of its child's
+/// credit only if the path to that child needs more.
+pub(crate) const BASIC_CREDIT: u16 = 256;
+
 /// The index of this node's own stream.
 const OWN: usize = 0;
 
@@ -255,7 +259,8 @@ impl<P: Peer> Streams<P> {
     /// small to waste on nearly empty ones.
     fn has_few_in_flight(&self) -> bool {
         let Stream { next, copied, .. } = self.streams[OWN];
-        self.stability.is_some() && next - copied < u64::from(self.settings.credit / 4)
+        self.stability.is_some()
+            && next - copied < u64::from(self.settings.credit.min(BASIC_CREDIT) / 4)
     }
 
     /// Sends the current batch as a segment, unless it is empty or the store is full.
@@ -398,7 +403,10 @@ impl<P: Peer> Streams<P> {
     /// 12).
     fn acknowledge(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
         let Stream { next, supply, .. } = &mut self.streams[slot];
-        if 2 * (*next - supply.acknowledged) >= supply.limit - supply.acknowledged {
+        // The parent may be using only the basic credit, and must not have to wait for a tick.
+        let usable = if self.stability.is_some() { BASIC_CREDIT } else { u16::MAX };
+        let credit = (supply.limit - supply.acknowledged).min(usable.into());
+        if 2 * (*next - supply.acknowledged) >= credit {
             let raised = supply.pace.saturating_add(supply.pace / 4 + 1);
             supply.pace = raised.min(self.settings.credit);
             self.want(context, slot, false);

@@ -87,6 +87,7 @@ mod relaying;
 mod settings;
 mod subscribing;
 mod tally;
+mod widening;
 
 pub(crate) use crate::protocols::topics::audience::Audience;
 use crate::protocols::topics::backlog::Backlogs;
@@ -410,6 +411,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             }
             Request::Window(peer, bytes) => {
                 self.links.entry(peer).and_modify(|link| link.outbox.limit = Some(bytes));
+            }
+            Request::Widen(peer, bytes) => {
+                self.links.entry(peer).and_modify(|link| link.outbox.extension = bytes);
             }
             Request::Forget(peer) => {
                 self.skip_backlog(context, peer);

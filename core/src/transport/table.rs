@@ -28,7 +28,9 @@ use super::path::{
 use super::recycling::Recycler;
 use crate::SocketPeer;
 use crate::driver::full_batch;
+use crate::protocols::streams::BASIC_CREDIT;
 use crate::util::budget::{self, MemoryBudget};
+use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 /// The maximum number of paths. It is twice the maximum number of members, to leave room for
 /// clients. Only paths to neighbours may exceed this limit.
@@ -75,6 +77,10 @@ const REASSEMBLY: usize = 32 << 20;
 /// Reassembly buffers are preallocated only while they total at most this many bytes, which is
 /// enough for two frames of the maximum size.
 const RESERVED: usize = 4 << 20;
+
+/// A flow-control window should hold the data of this many round trips: one for the data, up to two
+/// for the repair of a loss, and one so that the congestion window can grow.
+const ROUND_TRIPS: usize = 4;
 
 const HELLO_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -229,6 +235,26 @@ impl Paths {
 
     pub(crate) fn stats(&self, peer: SocketPeer) -> Option<PathStats> {
         self.sender(peer).map(Sender::stats)
+    }
+
+    /// The flow-control window that a service needs to fill the path to a peer, in bytes. It is 0
+    /// on a short path and with a memory limit, where the services keep their basic windows.
+    pub(crate) fn flow_window(&self, peer: SocketPeer) -> usize {
+        let sender = self.sender(peer).filter(|_| !self.budget.is_limited());
+        sender.map_or(0, |it| it.bandwidth_delay().saturating_mul(ROUND_TRIPS))
+    }
+
+    /// The most broadcast segments of one origin that should be in flight to a peer. Long queues
+    /// reduce it to the basic credit, so that many origins do not overflow them.
+    pub(super) fn credit(&self, peer: SocketPeer) -> u16 {
+        let has_capacity = self.queued < ALL_QUEUES / 4
+            && self.sender(peer).is_some_and(|it| it.queued() < QUEUE / 4);
+        let segments = if has_capacity {
+            self.flow_window(peer) / self.max_datagram.min(DEFAULT_MAX_DATAGRAM)
+        } else {
+            0
+        };
+        u16::try_from(segments).unwrap_or(u16::MAX).max(BASIC_CREDIT)
     }
 
     /// The counters of all paths that the node has had.

@@ -54,6 +54,9 @@ impl Preset {
 
 /// These methods expose the protocol stack and its settings, for simulations, benchmarks and stacks
 /// of your own. A tick is a millisecond.
+/// The most broadcast data of one origin that is in flight on a long path, in bytes.
+const LONG_PATH_CREDIT: usize = 2 << 20;
+
 impl Config {
     /// Builds the state machine of a node that joins through `seeds`. To join a running cluster,
     /// give its driver this [`label`](Self::label), too.
@@ -66,12 +69,13 @@ impl Config {
         seeds: impl IntoIterator<Item = P>,
     ) -> Result<Node<P, Standard<P>>, ConfigError> {
         self.validate()?;
-        Ok(self.node_with(self.profile()?, me, seeds))
+        Ok(self.node_with(self.profile()?, self.streams(), me, seeds))
     }
 
     pub(crate) fn node_with<P: Peer>(
         &self,
         profile: Profile,
+        streams: streams::Settings,
         me: P,
         seeds: impl IntoIterator<Item = P>,
     ) -> Node<P, Standard<P>> {
@@ -82,12 +86,24 @@ impl Config {
             None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
             None => Provider::List(Membership::new(self.membership(), profile, seeds)),
         };
-        let mut delivery = Delivery::new(self.streams(), self.reach());
+        let mut delivery = Delivery::new(streams, self.reach());
         if self.overlay.is_none() {
             delivery.streams = delivery.streams.with_stability(self.streams().store / STORE_FACTOR);
         }
         let machine = Standard::new(provider, delivery, Search::new(self.search()));
         Node::new(Neighborhood::new(me, self.view()), machine)
+    }
+
+    /// The settings of broadcast, with enough credit for long paths. The transport limits how much
+    /// of that credit is used.
+    pub(crate) fn streams_on_paths(&self) -> streams::Settings {
+        let mut settings = self.streams();
+        let may_widen = self.overlay.is_none() && !self.budget().is_limited();
+        if may_widen && settings.credit == streams::BASIC_CREDIT {
+            let segments = LONG_PATH_CREDIT / settings.part().max(DEFAULT_MAX_DATAGRAM);
+            settings.credit = settings.credit.max(segments as u16);
+        }
+        settings
     }
 
     /// The settings of membership.

@@ -19,7 +19,8 @@ pub struct Limits {
     pub origins: u16,
     /// After how many idle gossip intervals an origin may be forgotten.
     pub forget_after: u16,
-    /// The maximum number of broadcast segments in flight from each origin.
+    /// The maximum number of broadcast segments in flight from each origin. The default grows on
+    /// a long path.
     pub credit: u16,
     /// The maximum number of confirmations in progress, apart from a reserve.
     pub confirmations: u32,

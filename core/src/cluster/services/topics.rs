@@ -366,6 +366,9 @@ impl TopicsService {
             } else if let Some(pattern) = self.machine().pattern_in(from, &message).cloned() {
                 self.end_batches(cx, |it| it.concerns(&pattern));
             }
+            if let Message::Ack { .. } = message {
+                self.fit_window(cx, from);
+            }
             if self.refused.contains(&from)
                 && let Some(lost) = self.machine().lost_before(from, &message)
             {
@@ -374,6 +377,14 @@ impl TopicsService {
             }
             self.protocol.step(cx, crate::Event::Message { from, message });
             self.drain(cx);
+        }
+    }
+
+    /// Adapts the send window for a member to the path to that member.
+    fn fit_window(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        let wanted = cx.transport.paths.flow_window(id) as u64;
+        if let Some(request) = self.machine().widening(id, wanted) {
+            self.request(cx, request);
         }
     }
 

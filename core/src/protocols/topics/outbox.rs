@@ -19,6 +19,10 @@ use crate::protocols::topics::{Batch, Gap, Message, Publication, Settings, size_
 /// rarely fills before one arrives.
 pub(super) const ACKS_PER_WINDOW: u64 = 4;
 
+/// The most gaps that one `LOST` message lists, so that all releases can read it. Only a widened
+/// window can have more gaps. The member then requests the rest after the next `ASK`.
+const GAPS_PER_MESSAGE: usize = 6000;
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Outbox {
     log: VecDeque<Logged>,
@@ -37,6 +41,8 @@ pub(super) struct Outbox {
     skipped: Tally<u64>,
     /// The member's own limit on the window, in bytes, if it has one.
     pub(super) limit: Option<u64>,
+    /// The bytes by which the window is [widened](super::widening).
+    pub(super) extension: u64,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -76,6 +82,10 @@ impl Outbox {
     }
 
     fn window(&self, settings: &Settings) -> u64 {
+        self.basic_window(settings).saturating_add(self.extension)
+    }
+
+    fn basic_window(&self, settings: &Settings) -> u64 {
         self.limit.map_or(settings.window, |limit| limit.max(1).min(settings.window))
     }
 
@@ -99,8 +109,8 @@ impl Outbox {
         let (size, ticket) = (it.size, it.ticket);
         let gap = Gap { version, topic: Some(it.batch.topic.clone()), count: it.batch.count };
         self.push(Logged { gap, size, ticket });
-        let asks =
-            ticket.is_some() || self.unasked + size >= self.window(settings) / ACKS_PER_WINDOW;
+        let asks = ticket.is_some()
+            || self.unasked + size >= self.basic_window(settings) / ACKS_PER_WINDOW;
         self.unasked = if asks { 0 } else { self.unasked + size };
         Head { number, is_first, asks, may_overtake: false, version }
     }
@@ -189,6 +199,9 @@ impl Outbox {
     /// lost.
     pub(super) fn lost(&self) -> Message {
         let lost = self.log.iter().take(self.log.len() - self.kept.len());
-        Message::Lost { first: self.first, gaps: lost.map(|it| it.gap.clone()).collect() }
+        Message::Lost {
+            first: self.first,
+            gaps: lost.take(GAPS_PER_MESSAGE).map(|it| it.gap.clone()).collect(),
+        }
     }
 }

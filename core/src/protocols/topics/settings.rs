@@ -27,7 +27,8 @@ pub struct Settings {
     /// The number of periods for which publishers wait for a silent member, or for a subscription
     /// that is not being read.
     pub patience: u8,
-    /// The send window: the limit on unacknowledged bytes per member. At most 512 KiB.
+    /// The send window: the limit on unacknowledged bytes per member. At most 512 KiB. An
+    /// `Endpoint` widens the window of a member with a long path.
     pub window: u64,
     /// The unread bytes at which a subscription pauses its publishers. Above 0.
     pub backlog: u64,
@@ -169,6 +170,9 @@ pub enum Request<P> {
     /// Sends the publications that wait for slow readers, because this node is about to stop.
     #[doc(hidden)]
     IgnorePauses,
+    /// Extends the send window for a member by this many bytes, in place of any earlier extension.
+    #[doc(hidden)]
+    Widen(P, u64),
 }
 
 /// What the application learns.

@@ -143,6 +143,13 @@ impl Sender {
         }
     }
 
+    /// The bytes that a long path carries in its minimum round trip. 0 for a short path.
+    pub(crate) fn bandwidth_delay(&self) -> usize {
+        let Some(least) = self.rtt.least().filter(|_| self.rtt.is_long()) else { return 0 };
+        let loaded = self.rtt.smoothed().max(least);
+        (self.congestion.window() as u128 * least.as_micros() / loaded.as_micros()) as usize
+    }
+
     pub(crate) fn in_flight(&self) -> usize {
         self.buffer.in_flight
     }

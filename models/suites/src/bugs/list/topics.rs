@@ -416,4 +416,11 @@ pub(super) const BUGS: &[Bug] = &[
         right: "if table || gaps {",
         wrong: "if table || gaps && self.role == Role::Listener {",
     },
+    Bug {
+        name: "adds_up_extensions",
+        thought: "each request widens the window further",
+        file: TOPICS,
+        right: "link.outbox.extension = bytes",
+        wrong: "link.outbox.extension += bytes",
+    },
 ];

@@ -15,7 +15,7 @@ use super::user::{Machine, Step};
 use super::{SUBSCRIBER, Seeded, World, case, outage, publish, settings, settled, subscribe};
 use crate::Suite;
 
-pub(super) fn suites() -> [Suite; 6] {
+pub(super) fn suites() -> [Suite; 7] {
     let lagging_about =
         "topics: three messages for two subscribers; a window and an allowance hold one each";
     let failed_about =
@@ -25,6 +25,8 @@ pub(super) fn suites() -> [Suite; 6] {
     let paused_about =
         "topics: three messages that do not wait, for a subscription that asks for a pause";
     let latest_about = "topics: three messages for a subscription that keeps the latest, and is read late or never";
+    let widened_about = "topics: a window of one message grows to two and shrinks, at any time among \
+                         three messages";
     let window_about = "topics: the subscriber has announced a window of one message";
     [
         Suite::new("topics-lagging-3", lagging_about, lagging::<Machine>).with_bugs(
@@ -41,6 +43,8 @@ pub(super) fn suites() -> [Suite; 6] {
             .with_bugs(paused::<Seeded>, &[("unparks_in_the_next_period", IN_ORDER)]),
         Suite::new("topics-latest-2", latest_about, latest::<Machine>)
             .with_bugs(latest::<Seeded>, &[("reports_the_oldest_last", IN_ORDER)]),
+        Suite::new("topics-widened-2", widened_about, widened::<Machine>)
+            .with_bugs(widened::<Seeded>, &[("adds_up_extensions", BOUNDED)]),
         Suite::new("topics-window-2", window_about, window::<Machine>)
             .with_bugs(window::<Seeded>, &[("ignores_an_announced_window", PATIENT)]),
     ]
@@ -89,4 +93,12 @@ fn latest<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn window<X: Protocol<ModelPeer>>() -> World<X> {
     case(settings(), (vec![subscribe("a"), Step::Window], publish(["a"; 2])), &[IN_ORDER, PATIENT])
+}
+
+fn widened<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = tight();
+    settings.allowance = 0;
+    // A message counts as 130 bytes.
+    let later = [publish(["a"; 3]), [130, 130, 0].map(Step::Widen).into()].concat();
+    settled(case(settings, (vec![subscribe("a")], later), &[IN_ORDER, ACCOUNTED, BOUNDED]))
 }

@@ -62,6 +62,8 @@ pub(super) enum Step {
     SubscribeToLatest(Pattern),
     /// The reader of the first subscription becomes unreachable.
     Vanish,
+    /// The publisher extends the window for the subscriber by this many bytes.
+    Widen(u64),
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -198,6 +200,7 @@ impl Script for User {
                 first.is_attended = false;
                 first.id.map(|id| Request::Attended(id, false)).into_iter().collect()
             }
+            Step::Widen(bytes) => vec![Request::Widen(SUBSCRIBER, bytes)],
             Step::Window => vec![Request::Window(SUBSCRIBER, 1)],
             Step::Flush => {
                 self.has_flushed = true;
