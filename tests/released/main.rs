@@ -30,3 +30,4 @@ mod suites;
 mod v0_1_1;
 mod v0_1_2;
 mod v0_1_3;
+mod v0_1_4;

@@ -22,7 +22,10 @@ fn pair(test: &str) -> Result<Pair> {
 }
 
 /// Opens a stream of server-sent events. The returned function waits for the next event of a kind.
-fn stream(pair: &Pair, route: &str) -> Result<impl FnMut(&str) -> Result<Value> + use<>> {
+pub(crate) fn stream(
+    pair: &Pair,
+    route: &str,
+) -> Result<impl FnMut(&str) -> Result<Value> + use<>> {
     let (lines, since) = (BufReader::new(pair.request(route, "")?).lines(), Instant::now());
     // An idle stream has comments, so no read times out.
     let mut events = lines

@@ -23,7 +23,7 @@ use crate::process::LIMIT;
 
 /// Adds up the numbers of the calls to this node, and answers each call with the sum.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Total<const FORMAT: u32 = 1>(pub(super) u64);
+pub(crate) struct Total<const FORMAT: u32 = 1>(pub(crate) u64);
 
 impl<P: Peer, const FORMAT: u32> Protocol<P> for Total<FORMAT> {
     type Message = Never;
@@ -91,6 +91,7 @@ impl ShardState for Visits {
 }
 
 /// With the release, this test wrote the stored `protocols.redb`, `map.redb` and `hosted.trace`.
+/// It also checks the fields and metrics that 0.1.4 added for such an application.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_status_and_the_metrics_show_storage_shards_and_connections() -> Result {
     let folder = data_with_certificates("released-application")?;
@@ -116,6 +117,7 @@ async fn the_status_and_the_metrics_show_storage_shards_and_connections() -> Res
     stream.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
     stream.read_to_string(&mut metrics)?;
     has_every_metric(&metrics, include_str!("metrics.txt"));
+    has_every_metric(&metrics, include_str!("../v0_1_4/metrics.txt"));
 
     fs::write(folder.join("hosted.trace"), node.take_trace().ok_or("the node records")?)?;
     Ok(node.leave().await?)

@@ -1,7 +1,8 @@
-//! What release 0.1.3 (commit 7d2255c0) added. All of it compiles and passes with that commit.
+//! What release 0.1.3 (commit 7d2255c0) added. It compiles and passes with that commit, except
+//! for the checks of later fields and metrics in `application`.
 
-mod agent;
-mod application;
+pub(crate) mod agent;
+pub(crate) mod application;
 mod checking;
 mod equality;
 #[path = "../../command/operation/tls/pki.rs"]
