@@ -16,8 +16,12 @@
 //! each remote zone once. With n recipients in z zones and a fanout of 3, delivery takes about log₂
 //! z + log₃ n hops. If a relay fails, the recipients behind it get nothing, so the calling protocol
 //! must retransmit to them.
+//!
+//! A slow relay delays all recipients behind it. The sender therefore [ranks](Rank) the recipients,
+//! and moves the unfit ones to the leaves of the tree. That costs no further copies.
 
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::{iter, mem};
 
 use serde::{Deserialize, Serialize};
@@ -28,6 +32,45 @@ use crate::wire::{Malformed, Reader, Writer};
 /// The default fanout. With three copies per node, payload throughput is about 30 % of a node's
 /// uplink bandwidth, and six hops reach a thousand members.
 pub const FANOUT: usize = 3;
+
+/// A member *lags* if it lacks data that another node had this many gossip intervals ago, which is
+/// a second by default. Broadcast, topics and the map all stop relaying through such a member.
+pub const LAG_PERIODS: usize = 2;
+
+/// How unfit a member is to relay. The default is the best rank.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
+pub struct Rank {
+    /// Whether the member lags now.
+    pub is_lagging: bool,
+    /// The latest round of judgement in which the member seemed to cause a lag, or 0.
+    pub blamed_in: u64,
+}
+
+/// How far a recipient has got, as its sender knows. The sender chooses the unit of the counts.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress<T> {
+    /// The recipient.
+    pub member: T,
+    /// The recipient's parent in the tree, unless that is the sender.
+    pub relay: Option<T>,
+    /// How much the recipient was sent.
+    pub sent: u64,
+    /// How much of that the recipient has acknowledged.
+    pub acknowledged: u64,
+}
+
+/// A recipient's place in the tree of a route.
+#[derive(Clone, Copy, Debug)]
+pub struct Hop<T> {
+    /// The recipient.
+    pub member: T,
+    /// The recipient's parent in the tree, unless that is the sender.
+    pub relay: Option<T>,
+    /// The number of recipients behind this one.
+    pub dependents: usize,
+}
 
 /// A hash of a zone's name. Nodes without a configured zone share the default value.
 #[derive(
@@ -123,6 +166,29 @@ impl<T> Route<T> {
         Vec::from_iter(far.chain(near)).into_iter()
     }
 
+    /// Makes the recipients with the best ranks the relays.
+    pub fn promote(&mut self, fanout: usize, rank: impl Fn(&T) -> Rank) {
+        // Earlier zones relay to later ones.
+        self.remote.sort_by_cached_key(|zone| zone.iter().map(&rank).min());
+        let dependents = self.dependents(fanout);
+        let mut first = 0;
+        for zone in iter::once(&mut self.local).chain(&mut self.remote) {
+            promote_within(zone, &dependents[first..], &rank);
+            first += zone.len();
+        }
+    }
+
+    /// The number of recipients behind each recipient, in the order of [`iter`](Self::iter).
+    fn dependents(&self, fanout: usize) -> Vec<usize> {
+        let mut indices = 0..;
+        let mut number = |zone: &Vec<T>| Vec::from_iter(indices.by_ref().take(zone.len()));
+        let local: Vec<usize> = number(&self.local);
+        let remote = self.remote.iter().map(number).collect();
+        let mut hops = Route { local, remote }.hops(fanout);
+        hops.sort_by_key(|hop| hop.member);
+        hops.into_iter().map(|hop| hop.dependents).collect()
+    }
+
     /// Appends the route to a frame. Each recipient must take at least one byte.
     pub fn encode<'a>(&self, frame: &mut Writer<'a>, mut write: impl FnMut(&mut Writer<'a>, &T)) {
         frame.list(&self.local, &mut write);
@@ -145,6 +211,46 @@ impl<T> Route<T> {
             if zone.is_empty() { Err(Malformed::Garbled) } else { Ok(zone) }
         })?;
         Ok(Self { local, remote })
+    }
+}
+
+impl<T: Copy> Route<T> {
+    /// The place of each recipient in the tree.
+    #[must_use]
+    pub fn hops(&self, fanout: usize) -> Vec<Hop<T>> {
+        let mut hops = Vec::new();
+        let mut subtrees = Vec::from([(None, self.clone())]);
+        while let Some((relay, route)) = subtrees.pop() {
+            for (member, share) in route.split(fanout) {
+                hops.push(Hop { member, relay, dependents: share.iter().count() });
+                subtrees.push((Some(member), share));
+            }
+        }
+        hops
+    }
+}
+
+/// Reorders the recipients of one zone, so that better ranks have more dependents. A relay keeps its
+/// place unless a better one is available, since each new hop begins with a slow start.
+fn promote_within<T>(zone: &mut [T], dependents: &[usize], rank: impl Fn(&T) -> Rank) {
+    let mut ranks = Vec::from_iter(zone.iter().map(rank));
+    let mut places = Vec::from_iter(0..zone.len());
+    places.sort_by_key(|place| Reverse(dependents[*place]));
+    for level in places.clone().chunk_by_mut(|a, b| dependents[*a] == dependents[*b]) {
+        // Among equal places, replace the worst relay first, since better ones may be scarce.
+        level.sort_by_key(|place| Reverse(ranks[*place]));
+        for &mut place in level {
+            if ranks[place] == Rank::default() {
+                break;
+            }
+            let lower = places.iter().rev().take_while(|it| dependents[**it] < dependents[place]);
+            if let Some(&best) = lower.min_by_key(|it| ranks[**it])
+                && ranks[best] < ranks[place]
+            {
+                zone.swap(place, best);
+                ranks.swap(place, best);
+            }
+        }
     }
 }
 
@@ -233,6 +339,26 @@ mod tests {
             prop_assert_eq!(route.iter().count(), zones.len().div_ceil(step));
             prop_assert!(route.local.is_sorted() && route.remote.iter().all(|it| it.is_sorted()));
             prop_assert_eq!(decoded(encoded(&route)), Ok(route));
+        }
+
+        #[test]
+        fn within_a_zone_a_worse_rank_never_has_more_dependents(
+            members in prop::collection::vec((0..3u32, 0..3u64), 1..60),
+            fanout in 1..5usize,
+        ) {
+            let (zones, blames): (Vec<_>, Vec<_>) = members.into_iter().unzip();
+            let rank = |it: &usize| Rank { is_lagging: false, blamed_in: blames[*it] };
+            let mut route = route(&zones);
+            route.promote(fanout, rank);
+            prop_assert!(BTreeSet::from_iter(route.iter().copied()).into_iter().eq(0..zones.len()));
+            let hops = route.hops(fanout);
+            for (a, b) in hops.iter().flat_map(|a| hops.iter().map(move |b| (a, b))) {
+                let is_worse = zones[a.member] == zones[b.member] && rank(&a.member) > rank(&b.member);
+                prop_assert!(!is_worse || a.dependents <= b.dependents);
+            }
+            let before = route.clone();
+            route.promote(fanout, rank);
+            prop_assert_eq!(route, before);
         }
 
         #[test]

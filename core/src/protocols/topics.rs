@@ -64,6 +64,7 @@ use core::mem;
 use serde::{Deserialize, Serialize};
 
 use crate::subject::Subject;
+use crate::unstable::fanout::Rank;
 use crate::{Change, Context, Peer, Protocol};
 
 mod allowance;
@@ -146,7 +147,7 @@ pub struct Topics<P: Peer> {
 
     /// The members' subscriptions, indexed by pattern.
     remote: Index<(P, SubscriptionId)>,
-    role: Role,
+    role: Role<P>,
     /// The number of messages published so far. If a batch is divided among several groups of
     /// subscribers, a message counts once per group that gets it.
     ///
@@ -165,13 +166,16 @@ pub struct Topics<P: Peer> {
     is_flushing: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-enum Role {
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+enum Role<P: Peer> {
     /// The node has never wanted to publish.
     Listener,
     /// The node is waiting for the members' subscription tables.
     Learner,
     Publisher,
+    /// The node is a publisher that avoids these members as relays.
+    Selective(BTreeMap<P, Rank>),
 }
 
 impl<P: Peer> Topics<P> {
@@ -400,6 +404,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::PublishOrDrop(batch, ticket) => {
                 self.publish(context, batch, ticket, Overflow::Drop)
             }
+            Request::Demote(ranks) => self.demote(ranks),
             Request::Flush => self.flush(context),
             Request::IgnorePauses => self.ignore_pauses(context),
             Request::Progress(peer) => _ = self.links.entry(peer).and_modify(Link::on_progress),

@@ -43,6 +43,7 @@ use self::slow_links::SlowLinks;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_joined, check_listed, check_usable};
+use super::fitness::Fitness;
 use super::machine::ServiceMachine;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, required_share};
 use crate::cluster::context::Cx;
@@ -85,6 +86,7 @@ pub(crate) struct TopicsService {
     /// The topics on which publishing was blocked since the last check for slow subscribers.
     blocked: BTreeSet<Subject>,
     bottlenecks: Bottlenecks,
+    fitness: Fitness,
     /// The publishers whose frames were dropped because of the memory limit. A publisher is removed
     /// once the loss has been reported to the subscriptions.
     refused: BTreeSet<SocketPeer>,
@@ -108,6 +110,7 @@ impl TopicsService {
             confirming,
             blocked,
             bottlenecks,
+            fitness: Fitness::default(),
             refused: BTreeSet::new(),
             draining: Draining::default(),
             slow_links: SlowLinks::default(),
@@ -577,6 +580,9 @@ impl Service for TopicsService {
             self.end_batches(cx, |_| true);
             for peer in self.slow_links.review(cx, &self.protocol.machine) {
                 self.request(cx, Request::Progress(peer));
+            }
+            if self.fitness.judge(&self.machine().progress()) {
+                self.request(cx, Request::Demote(self.fitness.demoted().into_iter().collect()));
             }
             self.protocol.fire_timers(cx);
             self.drain(cx);

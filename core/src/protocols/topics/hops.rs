@@ -32,7 +32,7 @@ use crate::protocols::topics::message::Recipient;
 use crate::protocols::topics::outbox::ACKS_PER_WINDOW;
 use crate::protocols::topics::relaying::{decode, relayed};
 use crate::protocols::topics::{Message, Publication, Topics};
-use crate::unstable::fanout::Route;
+use crate::unstable::fanout::{Progress, Route};
 use crate::{Context, Peer};
 
 /// The timer ticks after which a hop is overdue. Two ticks span at least one whole period.
@@ -117,6 +117,17 @@ impl Link {
 }
 
 impl<P: Peer> Topics<P> {
+    /// The progress of the members that can relay, in publications.
+    pub(crate) fn progress(&self) -> Vec<Progress<P>> {
+        let relays = self.links.iter().filter(|(_, it)| self.has_learned() && it.zone.is_some());
+        Vec::from_iter(relays.map(|(member, link)| Progress {
+            member: *member,
+            relay: link.detours.values().next().and_then(|it| decode(&it.relay.peer)),
+            sent: link.outbox.next(),
+            acknowledged: link.outbox.oldest().unwrap_or(link.outbox.next()),
+        }))
+    }
+
     /// Starts timing every hop in the subtrees of `relays`, which are the children of `parent`.
     pub(super) fn track_hops(
         &mut self,

@@ -26,7 +26,7 @@ impl<P: Peer> Topics<P> {
     /// Whether the node has [learned](super::Request::Learn) the tables, and so can publish.
     #[must_use]
     pub fn has_learned(&self) -> bool {
-        self.role == Role::Publisher
+        matches!(self.role, Role::Publisher | Role::Selective(_))
     }
 
     /// The members that are known to subscribe to a topic.

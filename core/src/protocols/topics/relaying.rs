@@ -24,8 +24,8 @@ use bytes::Bytes;
 use crate::protocols::topics::backlog::Accepted;
 use crate::protocols::topics::link::Link;
 use crate::protocols::topics::message::{Head, Recipient};
-use crate::protocols::topics::{Message, Publication, Relayed, Topics};
-use crate::unstable::fanout::{Route, Zone, saves_copies};
+use crate::protocols::topics::{Message, Publication, Relayed, Role, Topics};
+use crate::unstable::fanout::{Rank, Route, Zone, saves_copies};
 use crate::{Context, Peer};
 
 /// Traffic counts as heavy enough for a relay tree at `window / STREAM` bytes per period, which is
@@ -95,6 +95,12 @@ impl<P: Peer> Topics<P> {
         }
     }
 
+    pub(super) fn demote(&mut self, ranks: Vec<(P, Rank)>) {
+        if self.has_learned() {
+            self.role = Role::Selective(ranks.into_iter().collect());
+        }
+    }
+
     /// Drains one period's worth from the leaky bucket `load`.
     pub(super) fn leak_load(&mut self) {
         self.load = self.load.saturating_sub(self.settings.window / STREAM);
@@ -116,7 +122,12 @@ impl<P: Peer> Topics<P> {
                 Recipient { peer: encode(peer), head: Head { may_overtake: true, ..head } },
             )
         });
-        let children = Vec::from_iter(Route::new(zone(me), recipients).split(self.settings.fanout));
+        let mut route = Route::new(zone(me), recipients);
+        if let Role::Selective(ranks) = &self.role {
+            let rank = |it: &Recipient| ranks.get(&decode(&it.peer)?).copied();
+            route.promote(self.settings.fanout, |it| rank(it).unwrap_or_default());
+        }
+        let children = Vec::from_iter(route.split(self.settings.fanout));
         self.track_hops(None, &children, it.size);
         for (child, route) in children {
             let publication = Publication::new(child.head, &it.batch);

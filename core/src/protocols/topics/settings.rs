@@ -1,12 +1,14 @@
 //! The settings, requests and notices of [`topics`](super).
 
+use alloc::vec::Vec;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Ticks;
 use crate::protocols::topics::{Batch, Deliveries};
 use crate::subject::{Pattern, Subject};
-use crate::unstable::fanout::{FANOUT, Zone};
+use crate::unstable::fanout::{FANOUT, Rank, Zone};
 
 /// The longest payload, in bytes.
 pub const MAX_PAYLOAD: usize = 1 << 20;
@@ -170,6 +172,9 @@ pub enum Request<P> {
     /// Sends the publications that wait for slow readers, because this node is about to stop.
     #[doc(hidden)]
     IgnorePauses,
+    /// Sets the ranks of the members that a publisher avoids as relays.
+    #[doc(hidden)]
+    Demote(Vec<(P, Rank)>),
     /// Extends the send window for a member by this many bytes, in place of any earlier extension.
     #[doc(hidden)]
     Widen(P, u64),
