@@ -132,6 +132,10 @@ pub struct Config {
     /// is sent once the node is [ready](super::Endpoint::readiness) is never
     /// skipped. Default: the node gets the earlier messages that are still stored.
     pub skip_history: bool,
+    /// Let this node's broadcasts leave a minority of lagging members behind. These members get the
+    /// messages that are still stored, and [`Missed`](super::Event::Missed) for the rest. The setting
+    /// has no effect in an overlay. Default: the slowest member that keeps reading sets the pace.
+    pub skip_lagging: bool,
     /// A memory budget in bytes. An [`Endpoint`](super::Endpoint) sizes its buffers, its queues and
     /// its replica of the map to fit into it. The minimum is 128,000, which suffices for ten
     /// members and one busy sender at a time. To use all services at once, allow 256,000 for every
@@ -293,6 +297,7 @@ impl From<Preset> for Config {
             client: false,
             map_capacity: 512 << 20,
             skip_history: false,
+            skip_lagging: false,
             memory_limit: None,
             lag_allowance: ALLOWANCE,
             subscription_capacity: TOTAL,

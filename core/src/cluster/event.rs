@@ -294,7 +294,7 @@ pub enum Warning {
     /// minute for each subscriber.
     #[error(
         "{member} holds back the messages of the topic {topic:?} for all subscribers; check its \
-         subscriber and its network"
+         subscriber and its network, or publish with --skip-lagging or Overflow::Drop"
     )]
     #[non_exhaustive]
     SlowSubscriber {
@@ -305,7 +305,10 @@ pub enum Warning {
     },
     /// Broadcasts have been waiting for this member for some seconds. Emitted at most once a minute
     /// for each member.
-    #[error("{0} holds back the broadcasts of this node; check its reader and its network")]
+    #[error(
+        "{0} holds back the broadcasts of this node; check its reader and its network, or set \
+         skip_lagging on this node to leave a lagging minority behind"
+    )]
     SlowReceiver(Member),
     /// The clock of a member differs by more than 5 s. Both nodes report it, at most once a minute.
     #[error(

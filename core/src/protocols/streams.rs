@@ -68,6 +68,8 @@
 //!   the node's *view*, its set of neighbours, contains all members. The origin keeps each segment
 //!   until every member has it, has failed or has stopped reading. A child that was removed then
 //!   subscribes at the origin, and misses nothing.
+//! - **Degraded members.** The complete node leaves a parent through which it lags, and its origin
+//!   can skip a lagging minority. `streams/moving.rs` and `streams/skipping.rs` have these rules.
 //! - **Late joiners.** When a node first learns of a stream, its early segments may already be
 //!   evicted. If the origin no longer has them, the node skips them without asking others. It
 //!   subscribes with `ANY` rather than a segment number, because that segment could also be evicted
@@ -89,6 +91,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
 use crate::protocols::streams::limits::{exceeded_by, max_fragments, max_segment};
+use crate::protocols::streams::moving::Steadiness;
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::stability::Stability;
 use crate::protocols::streams::stored::Stored;
@@ -100,11 +103,13 @@ mod catching_up;
 mod delivering;
 mod limits;
 pub mod message;
+mod moving;
 pub mod part;
 pub mod parts;
 mod poll;
 mod reporting;
 pub mod settings;
+mod skipping;
 mod slots;
 mod stability;
 mod stored;
@@ -144,6 +149,8 @@ pub struct Streams<P: Peer> {
     reported: Option<u64>,
     /// Tracks which of this node's segments all members have. `None` if stability is disabled.
     stability: Option<Stability<P>>,
+    /// How the node deals with degraded members. `None` if it treats them like all others.
+    steadiness: Option<Steadiness<P>>,
     /// Whether one notice delivers all messages of a segment; see `part::take_first`. A notice per
     /// short message would take a hundred times the memory.
     pub(crate) delivers_batches: bool,
@@ -167,6 +174,7 @@ impl<P: Peer> Streams<P> {
             accepts: true,
             reported: None,
             stability: None,
+            steadiness: None,
             delivers_batches: false,
             age: 0,
             ticking: false,
@@ -194,9 +202,10 @@ impl<P: Peer> Streams<P> {
     /// when the node handles an event.
     #[must_use]
     pub fn has_room(&self, length: usize) -> bool {
-        let Some(own) = self.streams.first() else { return false };
         let parts = self.settings.parts(length);
-        own.needed() + parts < self.free() && self.members_have_capacity(parts)
+        !self.streams.is_empty()
+            && self.outstanding() + parts < self.free()
+            && self.members_have_capacity(parts)
     }
 
     /// The number of neighbours to which the first segment of a stream is flooded.
@@ -530,6 +539,7 @@ impl<P: Peer> Streams<P> {
                 self.track_period(context, slot);
             }
         }
+        self.leave_slow_parents(context);
         self.await_members(context);
         let heads = self.next_digest();
         context.send_to_neighbors(Message::Heads { heads, answer: false }, 1);

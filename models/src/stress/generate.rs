@@ -130,6 +130,7 @@ impl Scenario {
         if seed % 20 == 5 {
             draw.use_placement();
         }
+        draw.scenario.config.skip_lagging = !is_overlay && draw.one_in(4);
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }

@@ -416,6 +416,7 @@ impl fmt::Display for Scenario {
             ),
             (config.expected_size.is_some(), format!("expected_size: {}", self.nodes)),
             (config.skip_history, "skip_history".into()),
+            (config.skip_lagging, "skip_lagging".into()),
             (config.map_fanout != usual.map_fanout, format!("map_fanout: {}", config.map_fanout)),
             (config.limits != Limits::default(), format!("{:?}", config.limits)),
         ] {

@@ -88,7 +88,8 @@ impl Config {
         };
         let mut delivery = Delivery::new(streams, self.reach());
         if self.overlay.is_none() {
-            delivery.streams = delivery.streams.with_stability(self.streams().store / STORE_FACTOR);
+            let cache = self.streams().store / STORE_FACTOR;
+            delivery.streams = delivery.streams.with_stability(cache).steady(self.skip_lagging);
         }
         let machine = Standard::new(provider, delivery, Search::new(self.search()));
         Node::new(Neighborhood::new(me, self.view()), machine)

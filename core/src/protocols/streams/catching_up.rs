@@ -44,8 +44,13 @@ impl<P: Peer> Streams<P> {
         supply.failures = if is_stored { 0 } else { most.min(supply.failures.saturating_add(1)) };
         let asks_origin = supply.source == Some(from) || !is_stored;
         let asks_origin = asks_origin && !self.wants_any(slot);
+        let parent = if asks_origin { self.streams[slot].origin } else { from };
+        self.move_to(context, slot, parent);
+    }
+
+    /// Unsubscribes from the former parent, and asks `parent` for the missing segments.
+    pub(super) fn move_to(&mut self, context: &mut Context<'_, P, Self>, slot: usize, parent: P) {
         let stream = &mut self.streams[slot];
-        let parent = if asks_origin { stream.origin } else { from };
         if let Some(former) = stream.supply.source.replace(parent).filter(|it| *it != parent) {
             context.send(Message::Stop { origin: stream.origin }, &[former]);
         }
@@ -113,6 +118,7 @@ impl<P: Peer> Streams<P> {
         let is_older = age > self.age.saturating_add(self.settings.patience);
         let (begin, first_message) = if is_older { (next, None) } else { (0, Some(0)) };
         let Some(slot) = self.slot_of(context, origin, begin, first_message) else { return };
+        self.note_lead(context.neighborhood(), slot, from, head);
         let Stream { next: mine, supply, .. } = &self.streams[slot];
         if supply.source == Some(from) && next > oldest && oldest > *mine {
             self.skip_evicted(context, slot, Offer { from, oldest });

@@ -87,9 +87,13 @@ impl<P: Peer> Streams<P> {
         let slot = self.streams.find(poll.origin).filter(|_| is_of_origin);
         let Some(slot) = slot else { return };
         let Stream { next, tracking, .. } = &mut self.streams[slot];
+        let has_advanced = tracking.held < Some(poll.stable);
         tracking.announced = tracking.announced.max(poll.next);
         (tracking.held, tracking.since_poll) = (tracking.held.max(Some(poll.stable)), 0);
         tracking.report_to = (*next < tracking.announced).then_some(from);
+        if has_advanced {
+            self.shed_skipped(slot);
+        }
         if poll.stable < poll.next && self.keeps_up(slot) {
             self.report(context, slot, from);
         }

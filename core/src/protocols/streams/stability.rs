@@ -32,7 +32,7 @@
 //! The origin keeps its unstable segments, so a member can always fetch them from it. These
 //! segments use up the origin's capacity, so the slowest member limits the send rate. One poll
 //! covers several segments, so an origin that sends only a few messages never polls. See
-//! [`super::reporting`] for the members' side.
+//! [`super::reporting`] for the members' side, and [`skipping`] for an origin that keeps its pace.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -43,7 +43,7 @@ use crate::protocols::streams::message::Message;
 use crate::protocols::streams::part::Content;
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::settings::Settings;
-use crate::protocols::streams::{OWN, Streams};
+use crate::protocols::streams::{OWN, Streams, skipping};
 use crate::{Context, Neighborhood, Peer, Peers};
 
 /// The maximum number of polls per tick, so that the replies fit into a socket's receive buffer.
@@ -118,6 +118,16 @@ impl<P: Peer> Stability<P> {
         self.stable < self.polled
     }
 
+    /// The `next` of each of `members` that is not left behind.
+    fn positions<'a>(
+        &self,
+        members: impl Iterator<Item = &'a P>,
+        patience: u8,
+    ) -> impl Iterator<Item = u64> {
+        let members = members.map(|member| self.members.get(member).copied().unwrap_or_default());
+        members.filter(move |member| member.is_counted(patience)).map(|member| member.next)
+    }
+
     /// The members that lack polled segments, and are not left behind.
     fn lagging(&mut self, patience: u8) -> impl Iterator<Item = &mut Progress> {
         let polled = self.polled;
@@ -147,7 +157,7 @@ impl<P: Peer> Streams<P> {
     /// origin with very few unstable segments may always send.
     pub(super) fn members_have_capacity(&self, parts: u64) -> bool {
         self.stability.as_ref().is_none_or(|stability| {
-            let unstable = self.streams[OWN].needed();
+            let unstable = self.outstanding();
             let left = u64::from(self.settings.store).saturating_sub(self.streams.usage().held);
             let most = left.min(u64::from(stability.cache).saturating_sub(unstable));
             unstable + parts < most || unstable < self.poll_interval(stability)
@@ -161,11 +171,25 @@ impl<P: Peer> Streams<P> {
     /// progress, no member is to blame, and the result is empty.
     pub(crate) fn slowest_members(&self) -> Vec<P> {
         let Some(it) = &self.stability else { return Vec::new() };
-        let counted = || it.members.iter().filter(|it| it.1.is_counted(self.settings.patience));
+        let threshold = self.skip_threshold(it.members.keys());
+        let is_awaited =
+            |it: &Progress| it.is_counted(self.settings.patience) && it.next >= threshold;
+        let counted = || it.members.iter().filter(|it| is_awaited(it.1));
         let least = counted().map(|(_, member)| member.next).min().filter(|next| *next < it.polled);
         let is_uneven = counted().any(|(_, member)| member.next >= it.polled);
         let is_slow = |it: &Progress| Some(it.next) == least && (is_uneven || it.stalled == 2);
         counted().filter(|(_, member)| is_slow(member)).map(|(peer, _)| *peer).collect()
+    }
+
+    /// The least `next` with which one of `members` is not [skipped](skipping).
+    fn skip_threshold<'a>(&self, members: impl Iterator<Item = &'a P>) -> u64 {
+        let Some(it) = self.stability.as_ref().filter(|it| self.skips_lagging() && it.is_waiting())
+        else {
+            return 0;
+        };
+        let is_full = !self.has_room(self.settings.max_payload as usize);
+        let positions = it.positions(members, self.settings.patience).collect();
+        skipping::threshold(positions, it.stable..it.polled, is_full)
     }
 
     /// Releases the stable segments, and sends the polls that are due.
@@ -211,12 +235,13 @@ impl<P: Peer> Streams<P> {
     /// Advances `stable` to what all awaited members have. A member may drop the fragments of an
     /// incomplete message, so only whole messages become stable.
     fn release(&mut self, view: &Neighborhood<P>) {
+        let threshold = self.skip_threshold(view.peers().iter());
         let (Some(it), own) = (&mut self.stability, &self.streams[OWN]) else { return };
+        let before = it.stable;
         if it.is_waiting() || view.peers().is_empty() {
-            let members = view.peers().iter().map(|member| it.members.get(member).copied());
-            let counted = members.map(Option::unwrap_or_default);
-            let counted = counted.filter(|member| member.is_counted(self.settings.patience));
-            let least = counted.map(|member| member.next).fold(own.next, u64::min).max(it.stable);
+            let positions = it.positions(view.peers().iter(), self.settings.patience);
+            let awaited = positions.filter(|next| *next >= threshold);
+            let least = awaited.fold(own.next, u64::min).max(it.stable);
             it.stable = match own.part(least).map(|segment| &segment.content) {
                 Some(Content::Piece { index, .. }) => least - u64::from(*index),
                 _ => least,
@@ -225,6 +250,9 @@ impl<P: Peer> Streams<P> {
         }
         if !it.is_waiting() {
             (it.ticks, it.periods) = (0, 0);
+        }
+        if it.stable > before {
+            self.shed_skipped(OWN);
         }
     }
 

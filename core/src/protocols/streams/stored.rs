@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::Peer;
 use crate::protocols::renyi_erdos::Fanout;
 use crate::protocols::streams::Streams;
+use crate::protocols::streams::moving::Steadiness;
 use crate::protocols::streams::reporting::Tracking;
 use crate::protocols::streams::settings::Settings;
 use crate::protocols::streams::stability::Stability;
@@ -41,18 +42,27 @@ enum Mode<P: Peer> {
     Reporting(u64),
     Stable(Option<u64>, Stability<P>, Vec<Tracking<P>>),
     Batches(Option<u64>, Option<Stability<P>>, Vec<Tracking<P>>),
+    /// The last field says whether the node delivers batches.
+    Steady(Option<u64>, Option<Stability<P>>, Vec<Tracking<P>>, Steadiness<P>, bool),
 }
 
 impl<P: Peer> From<Streams<P>> for Stored<P> {
     fn from(it: Streams<P>) -> Self {
         let Streams { settings, fanout, draft, accepts, age, ticking, digest_start, .. } = it;
         let tracking = it.streams.iter().map(|stream| stream.tracking);
-        let mode = match it.stability {
-            stability if it.delivers_batches => {
+        let mode = match (it.stability, it.steadiness) {
+            (stability, Some(steadiness)) => Mode::Steady(
+                it.reported,
+                stability,
+                tracking.collect(),
+                steadiness,
+                it.delivers_batches,
+            ),
+            (stability, None) if it.delivers_batches => {
                 Mode::Batches(it.reported, stability, tracking.collect())
             }
-            Some(stability) => Mode::Stable(it.reported, stability, tracking.collect()),
-            None => it.reported.map_or(Mode::Plain, Mode::Reporting),
+            (Some(stability), None) => Mode::Stable(it.reported, stability, tracking.collect()),
+            (None, None) => it.reported.map_or(Mode::Plain, Mode::Reporting),
         };
         let streams = it.streams.to_vec();
         Self { settings, fanout, draft, streams, accepts, mode, age, ticking, digest_start }
@@ -72,12 +82,14 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             digest_start,
             mode,
         } = it;
-        let delivers_batches = matches!(mode, Mode::Batches(..));
+        let delivers_batches = matches!(mode, Mode::Batches(..) | Mode::Steady(.., true));
+        let steadiness = if let Mode::Steady(.., it, _) = &mode { Some(it.clone()) } else { None };
         let (reported, stability, tracking) = match mode {
             Mode::Plain => (None, None, Vec::new()),
             Mode::Reporting(count) => (Some(count), None, Vec::new()),
             Mode::Stable(reported, stability, tracking) => (reported, Some(stability), tracking),
-            Mode::Batches(reported, stability, tracking) => (reported, stability, tracking),
+            Mode::Batches(reported, stability, tracking)
+            | Mode::Steady(reported, stability, tracking, ..) => (reported, stability, tracking),
         };
         streams.iter_mut().zip(tracking).for_each(|(stream, tracking)| stream.tracking = tracking);
         let streams = Table::new(streams);
@@ -89,6 +101,7 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             accepts,
             reported,
             stability,
+            steadiness,
             delivers_batches,
             age,
             ticking,

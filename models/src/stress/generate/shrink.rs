@@ -28,6 +28,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.latency = Duration::from_millis(1),
     |it| it.config.expected_size = None,
     |it| it.config.skip_history = false,
+    |it| it.config.skip_lagging = false,
     |it| it.config.limits = Limits::default(),
     |it| it.config.map_fanout = Config::default().map_fanout,
     |it| it.config.preset = Config::default().preset,

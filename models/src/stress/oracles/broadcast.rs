@@ -193,10 +193,13 @@ impl BroadcastOracle {
         let ledger = &self.ledgers[sender];
         let sent = || ledger.messages[last as usize].sent;
         let (unread, stall_timeout) = (member.unread_until, cluster.scenario.config.stall_timeout);
+        let is_outrun = ledger.next.iter().any(|(other, next)| *other != receiver && *next > last);
+        let is_skipped = origin.endpoint.config().skip_lagging && is_outrun;
         let is_owed = origin.is_running_member()
             && ledger.first_owed.get(&receiver).is_some_and(|first| *first <= last)
             && !cluster.had_outage_since(sent())
             && (unread.is_zero() || unread + stall_timeout <= sent())
+            && !is_skipped
             && !cluster.may_lock_out
             && member.endpoint.metrics().rejected_segments == 0;
         ensure!(!is_owed, Stability, "{} misses message {last} of {}", member.name, origin.name);

@@ -30,6 +30,8 @@ type Claim<X> = Property<X, Workload>;
 const NO_MISS: &str = "a member that keeps reading misses no message of a running origin";
 const ALL_RECEIVE: &str = "every member receives every message";
 const GOES_ON: &str = "a member that has stopped reading does not block the origin";
+const KEEPS_PACE: &str = "a lagging minority does not block an origin that skips";
+const MAJORITY: &str = "an origin that skips never leaves half of the cluster behind";
 const AGREE: &str = "the survivors of an origin have the same messages";
 
 const ORIGIN: ModelPeer = ModelPeer(0);
@@ -37,7 +39,7 @@ const FAST: ModelPeer = ModelPeer(1);
 const SLOW: ModelPeer = ModelPeer(2);
 
 pub(super) fn suites() -> Vec<Suite> {
-    vec![slow_suite(), stopped_suite(), crash_suite()]
+    vec![slow_suite(), stopped_suite(), crash_suite(), skipping_suite(), majority_suite()]
 }
 
 fn slow_suite() -> Suite {
@@ -62,13 +64,34 @@ fn crash_suite() -> Suite {
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }
 
+fn skipping_suite() -> Suite {
+    let about = "skipping: one of three nodes sends more than the stores hold; one member keeps \
+                 reading, but never has room for more";
+    Suite::new("streams-skipping-3", about, skipping::<Machine>)
+        .with_bugs(skipping::<Seeded>, &[("skips_only_the_skipped", KEEPS_PACE)])
+}
+
+fn majority_suite() -> Suite {
+    let about = "skipping: one of four nodes sends more than the stores hold; two members keep \
+                 reading, but never have room for more";
+    Suite::new("streams-majority-4", about, majority::<Machine>)
+        .with_bugs(majority::<Seeded>, &[("skips_all_but_the_fastest", MAJORITY)])
+}
+
 /// The application on each node. On the origin, it tries to broadcast one message in each period.
 #[derive(Clone, Copy)]
 struct Workload {
     messages: u8,
-    /// The number of periods for which the slow member is busy reading. During that time it reports
-    /// progress, but refuses new messages. `None` if the member never reads.
-    slow_periods: Option<u8>,
+    reader: Reader,
+}
+
+/// The application of a slow member. While it is busy, it reports progress, but refuses new messages.
+#[derive(Clone, Copy)]
+enum Reader {
+    Stopped,
+    /// The reader is busy for this many periods.
+    BusyFor(u8),
+    AlwaysBusy,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -110,22 +133,27 @@ impl Workload {
             known.sent += 1;
             return Some(Request::Broadcast(Bytes::from_static(b"a")));
         }
-        let last = self.slow_periods.filter(|last| me == SLOW && known.periods <= *last)?;
-        known.periods += 1;
-        Some(Request::Accept(known.periods > last))
+        match self.reader {
+            Reader::BusyFor(last) if me == SLOW && known.periods <= last => {
+                known.periods += 1;
+                Some(Request::Accept(known.periods > last))
+            }
+            Reader::AlwaysBusy if me >= SLOW => Some(Request::Accept(false)),
+            _ => None,
+        }
     }
 }
 
 /// Builds a model in which node `i` has the neighbours `views[i]`. Keep these lists short, to limit
 /// the number of states.
 fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setting<X, Workload> {
-    let nodes = with_views(views, 2, &Machine::new(tiny()).with_stability(1));
+    let nodes = with_views(views, 2, &Machine::new(tiny()).with_stability(1).steady(false));
     Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })
 }
 
 fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[], &[0]], Workload { messages: 4, slow_periods: Some(1) });
+        setting(&[&[1, 2], &[], &[0]], Workload { messages: 4, reader: Reader::BusyFor(1) });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
     let have_all =
         |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 4);
@@ -140,20 +168,23 @@ fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
 }
 
 fn stopped<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
-    let mut setting = setting(&[&[1, 2], &[], &[]], Workload { messages: 4, slow_periods: None });
+    let mut setting =
+        setting(&[&[1, 2], &[], &[]], Workload { messages: 4, reader: Reader::Stopped });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
-    let has_all = |at: &Snapshot<'_, X, Workload>| {
-        at.locals().any(|it| it.node.me() == FAST && it.application.delivered == 4)
-    };
-    setting.stop = Some(Box::new(has_all));
+    setting.stop = Some(Box::new(is_fast_member_done));
     Case {
         setting,
-        properties: vec![Claim::new(GOES_ON, PropertyKind::AlmostSurelyIfFair, has_all)],
+        properties: vec![Claim::new(
+            GOES_ON,
+            PropertyKind::AlmostSurelyIfFair,
+            is_fast_member_done,
+        )],
     }
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
-    let mut setting = setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, slow_periods: None });
+    let mut setting =
+        setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, reader: Reader::Stopped });
     setting.first_requests =
         vec![(ORIGIN, recast(&Request::Broadcast(Bytes::from_static(b"long"))))];
     setting.faults.crash = Fault::AtMost(1);
@@ -168,4 +199,29 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
         delivered.next().is_none_or(|first| delivered.all(|other| other == first))
     });
     Case { setting, properties: vec![agree] }
+}
+
+/// Builds a model whose origin skips lagging members. The members from `SLOW` on are always busy.
+fn beside_busy<X: Protocol<ModelPeer>>(views: &[&[u8]]) -> Setting<X, Workload> {
+    let nodes = with_views(views, 3, &Machine::new(tiny()).with_stability(1).steady(true));
+    let workload = Workload { messages: 4, reader: Reader::AlwaysBusy };
+    let mut setting = Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 });
+    let busy = (SLOW.0..views.len() as u8).map(ModelPeer);
+    setting.first_requests = busy.map(|it| (it, recast(&Request::Accept(false)))).collect();
+    setting.stop = Some(Box::new(is_fast_member_done));
+    setting
+}
+
+fn is_fast_member_done<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, Workload>) -> bool {
+    at.locals().any(|it| it.node.me() == FAST && it.application.delivered == 4)
+}
+
+fn skipping<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
+    let claim = Claim::new(KEEPS_PACE, PropertyKind::AlmostSurelyIfFair, is_fast_member_done);
+    Case { setting: beside_busy(&[&[1, 2], &[], &[]]), properties: vec![claim] }
+}
+
+fn majority<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
+    let claim = Claim::new(MAJORITY, PropertyKind::Always, |at| !is_fast_member_done(at));
+    Case { setting: beside_busy(&[&[1, 2, 3], &[], &[], &[]]), properties: vec![claim] }
 }

@@ -417,6 +417,7 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
         .unwrap_or(config.subscription_capacity);
     config.mtu_discovery = (flags.no_mtu_discovery || file.no_mtu_discovery).then_some(false);
     config.skip_history = flags.skip_history || file.skip_history;
+    config.skip_lagging = flags.skip_lagging || file.skip_lagging;
     config.value = flags.value.or(file.value).unwrap_or(config.value);
     config.name = errors.note(name(flags.name.as_deref().or(file.name.as_deref())));
     config.zone = flags.zone.clone().or(file.zone.clone()).unwrap_or_default();

@@ -7,6 +7,7 @@ use super::Bug;
 
 const STREAMS: &str = "protocols/streams.rs";
 const STABILITY: &str = "protocols/streams/stability.rs";
+const SKIPPING: &str = "protocols/streams/skipping.rs";
 const REPORTING: &str = "protocols/streams/reporting.rs";
 const DELIVERING: &str = "protocols/streams/delivering.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
@@ -83,5 +84,19 @@ pub(super) const BUGS: &[Bug] = &[
         file: REPORTING,
         right: "poll.stable < poll.next && self.keeps_up(slot)",
         wrong: "poll.stable < poll.next",
+    },
+    Bug {
+        name: "skips_only_the_skipped",
+        thought: "a lagging member lacks stable segments",
+        file: SKIPPING,
+        right: "(unstable.start + unstable.end).div_ceil(2)",
+        wrong: "unstable.start",
+    },
+    Bug {
+        name: "skips_all_but_the_fastest",
+        thought: "one member that keeps up shows that the others are degraded",
+        file: SKIPPING,
+        right: "members.get(members.len() / 2)",
+        wrong: "members.last()",
     },
 ];

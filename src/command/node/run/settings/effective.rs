@@ -70,6 +70,7 @@ fn defaults(settings: &Settings) -> Value {
         "preset": config.preset,
         "probe_interval": in_seconds(config.probe_interval()),
         "skip_history": config.skip_history,
+        "skip_lagging": config.skip_lagging,
         "stall_timeout": in_seconds(config.stall_timeout),
         "subscription_capacity": config.subscription_capacity,
         "tag": [],

@@ -135,6 +135,14 @@ pub(super) struct Flags {
     #[arg(long, help_heading = NODE, hide_short_help = true)]
     #[serde(default)]
     pub(super) skip_history: bool,
+    /// Let this node's broadcasts leave a minority of lagging members behind
+    ///
+    /// By default, the slowest member that keeps reading sets the pace, and misses nothing.
+    ///
+    /// With this flag, a lagging member gets the messages that are still stored, and reports the rest as missed. The flag has no effect with --overlay.
+    #[arg(long, help_heading = NODE, hide_short_help = true)]
+    #[serde(default)]
+    pub(super) skip_lagging: bool,
 
     /// Encrypt with the key in this file, from `rumormill keygen`
     ///
