@@ -405,7 +405,7 @@ impl Cluster {
         self.shared.lock().endpoint.flushed()
     }
 
-    /// The lagging subscribers that [`leave`](Self::leave) keeps waiting for beyond its timeout.
+    /// The lagging subscribers and replicas that [`leave`](Self::leave) keeps waiting for beyond its timeout.
     #[must_use]
     pub fn catching_up(&self) -> Vec<Member> {
         self.shared.lock().endpoint.catching_up()

@@ -45,7 +45,7 @@ BUGS = {
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
     ),
     "a-writer-waits-for-the-slowest": Bug(
-        "transport/table.rs", "bytes >= allowance", "true", search="--seed=319"
+        "cluster/services/map/pacing.rs", "2 * late <= recipients", "false", search="--seed=319"
     ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/view.rs",

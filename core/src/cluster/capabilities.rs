@@ -67,11 +67,14 @@ pub enum Capability {
     /// The member's control messages overtake its bulk data. Publishers wait longer for the
     /// acknowledgements of a member without this capability.
     Overtaking,
+    /// The member's replica of the map learns when a writer has left it behind, and then marks its
+    /// reads as stale. Writers wait for members without this capability.
+    Watermarks,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -82,6 +85,7 @@ impl Capability {
         Self::Multiplexing,
         Self::Forwarding,
         Self::Overtaking,
+        Self::Watermarks,
     ];
 
     fn bit(self) -> u64 {
@@ -102,6 +106,7 @@ impl fmt::Display for Capability {
             Self::Multiplexing => "multiplexing",
             Self::Forwarding => "forwarding",
             Self::Overtaking => "overtaking",
+            Self::Watermarks => "watermarks",
         })
     }
 }

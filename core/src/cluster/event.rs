@@ -384,6 +384,20 @@ pub enum Warning {
         /// [`subscription_capacity`](super::Config::subscription_capacity).
         is_at_total: bool,
     },
+    /// Writes to the map have been waiting for this member for some seconds. Emitted at most once a
+    /// minute for each member.
+    #[error(
+        "{0} holds back this node's writes to the map; check its network. A writer leaves only a \
+         minority behind, and only members with the capability `watermarks`"
+    )]
+    SlowReplica(Member),
+    /// The node has left with the last complete replica of the map, while this member was still
+    /// catching up.
+    #[error(
+        "the node has left with the last complete replica of the map before {0} had caught up; \
+         writes that are on no disk may be lost"
+    )]
+    IncompleteReplica(Member),
 }
 
 /// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or

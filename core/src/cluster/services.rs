@@ -84,6 +84,9 @@ pub struct Unflushed {
     /// The members that were asked to confirm this node's map writes and did not. `None` if no
     /// write is unconfirmed. The list is empty if the node had no member to ask.
     pub writes: Option<Vec<Member>>,
+    /// The members that were still catching up with the map, if this node had the last complete
+    /// replica.
+    pub replicas: Vec<Member>,
     /// The live subscribers that had not confirmed all publications.
     pub publications: Vec<Member>,
     /// The shards that no other member is known to have taken over, keyed by [placement] name.
@@ -169,7 +172,8 @@ impl Services {
         let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
         let shards = self.placements.unflushed.clone();
         let unstored_shards = self.placements.unstored.clone();
-        Some(Unflushed { writes, publications, shards, unstored_shards })
+        let replicas = self.map.incomplete.clone();
+        Some(Unflushed { writes, replicas, publications, shards, unstored_shards })
             .filter(|it| *it != Unflushed::default())
     }
 
@@ -204,6 +208,12 @@ impl Services {
                 self.broadcast.on_processing(cx, from, message)
             }
             Frame::Extension(Extension::Receipt(receipt)) => self.map.on_receipt(cx, from, receipt),
+            Frame::Extension(Extension::MapPoll { watermark, is_survey }) => {
+                self.map.on_poll(cx, from, watermark, is_survey)
+            }
+            Frame::Extension(Extension::MapReport { have, replica, is_survey }) => {
+                self.map.on_report(from, have, replica, is_survey)
+            }
             Frame::Extension(relayed) => {
                 return relay::receive(cx, &mut self.broadcast, &mut self.map, from, relayed);
             }

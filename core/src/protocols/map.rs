@@ -48,6 +48,8 @@
 //!   cost O(d log(n/d)), and an empty replica copies in key order. The responder keeps no state.
 //! - **Bulk writes.** A node that writes a lot sends its entries down a tree of relays. The tree
 //!   enters each zone, such as a data centre, only once.
+//! - **A slow replica is left behind**, and catches up by passes. Meanwhile it is
+//!   [lagging](Map::is_lagging), and completes no other replica's first synchronisation.
 //! - **The floor** ensures that a new write has a higher stamp than any tombstone that its node has
 //!   purged. Digests carry the floor, so all replicas purge the same tombstones without a pass.
 //! - **A writer can *retract* its own value**, which deletes that version and no newer one. The
@@ -71,6 +73,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Context, Peer, Protocol};
 
 mod entry;
+mod lagging;
 mod leaf;
 mod message;
 mod pass;
@@ -81,6 +84,7 @@ mod spreading;
 mod tree;
 
 pub use crate::protocols::map::entry::{Dot, Entry, InvalidEntry, MAX_KEY, MAX_VALUE, Write};
+use crate::protocols::map::lagging::Completeness;
 pub(crate) use crate::protocols::map::message::QUERY;
 pub use crate::protocols::map::message::{Answer, Digest, Message, Query};
 use crate::protocols::map::pass::Pass;
@@ -90,6 +94,12 @@ pub use crate::protocols::map::settings::{
     Comparison, Notice, Refusal, Request, Settings, Spread, Timer,
 };
 use crate::protocols::map::spreading::Relaying;
+
+/// Internals for the suites. Any release may change them.
+#[doc(hidden)]
+pub mod unstable {
+    pub use crate::protocols::map::lagging::Watermark;
+}
 
 /// The upper bound on stamps and counters.
 const LAST: u64 = 1 << 62;
@@ -118,7 +128,7 @@ pub struct Map<P: Peer> {
     backoff: u16,
     /// The number of consecutive passes in which the driver dropped a message for lack of memory.
     overflows: u8,
-    is_synchronized: bool,
+    completeness: Completeness<P>,
 }
 
 impl<P: Peer> Map<P> {
@@ -139,7 +149,7 @@ impl<P: Peer> Map<P> {
             is_full: false,
             backoff: 0,
             overflows: 0,
-            is_synchronized: false,
+            completeness: Completeness::Unsynchronized,
         }
     }
 
@@ -159,7 +169,7 @@ impl<P: Peer> Map<P> {
     /// replica, or when the caller [declares](Request::Synchronized) it synchronised.
     #[must_use]
     pub fn is_synchronized(&self) -> bool {
-        self.is_synchronized
+        self.completeness.is_synchronized()
     }
 
     /// Whether the replica lacks entries because it is at capacity.
@@ -321,7 +331,7 @@ impl<P: Peer> Map<P> {
             fingerprint: self.replica.fingerprint(),
             floor: self.replica.floor(),
             seen: if self.is_full { u64::MAX } else { self.replica.seen().dots() },
-            is_synchronized: self.is_synchronized && !self.is_full,
+            is_synchronized: self.is_complete(),
             is_reply,
         }
     }
@@ -346,23 +356,26 @@ impl<P: Peer> Map<P> {
         if self.is_busy() {
             // Reply even while busy, or the starting node would conclude that no neighbour is
             // synchronised.
-            if is_starting && self.is_synchronized && !self.is_full {
+            if is_starting && self.is_complete() {
                 context.send(Message::Digest(self.digest(true)), &[from]);
             }
             return;
         }
+        self.completeness.find_orphans(context.neighborhood());
         let differs = theirs.fingerprint != self.replica.fingerprint();
         let ours = (self.replica.seen().dots(), self.replica.floor(), self.replica.fingerprint());
         let is_behind = (theirs.seen, theirs.floor, theirs.fingerprint) > ours;
-        let is_overdue = !self.is_synchronized || self.declined >= self.settings.timeout;
+        let is_overdue = !self.is_synchronized() || self.declined >= self.settings.timeout;
         let may_wait =
             self.relaying.is_receiving && theirs.is_synchronized && theirs.seen < u64::MAX;
+        // Another incomplete replica is probably slow, too, and a pass with it would not end the lag.
+        let seeks_other = self.is_lagging() && !theirs.is_synchronized && !is_overdue;
         if !differs {
             self.mark_caught_up(theirs.is_synchronized);
             context.notify(Notice::Compared { with: from, result: Comparison::Equal });
-        } else if is_behind && !may_wait || is_overdue && theirs.is_synchronized {
+        } else if is_behind && !may_wait && !seeks_other || is_overdue && theirs.is_synchronized {
             return self.pull(context, from, theirs.is_synchronized);
-        } else if theirs.is_synchronized {
+        } else if theirs.is_synchronized || seeks_other {
             self.declined += 1;
         }
         if is_starting || differs && !theirs.is_reply {
@@ -372,7 +385,9 @@ impl<P: Peer> Map<P> {
 
     /// Records that this replica has caught up with another one.
     fn mark_caught_up(&mut self, is_other_synchronized: bool) {
-        self.is_synchronized |= is_other_synchronized;
+        if is_other_synchronized {
+            self.completeness.synchronize();
+        }
         (self.declined, self.is_full) = (0, false);
         (self.backoff, self.overflows) = (0, 0);
     }
@@ -407,6 +422,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
             Message::Query(query) => context.send(Message::Answer(self.answer(query)), &[from]),
             Message::Answer(answer) => self.on_answer(context, from, answer),
         }
+        self.review_lags();
         self.purge_tombstones(context);
     }
 
@@ -441,7 +457,12 @@ impl<P: Peer> Protocol<P> for Map<P> {
                 context.send(Message::Digest(self.digest(false)), &[peer]);
             }
             Request::Compare(_) => {}
-            Request::Synchronized => self.is_synchronized = true,
+            Request::Synchronized => {
+                self.completeness.find_orphans(context.neighborhood());
+                self.completeness.synchronize();
+            }
+            Request::Expect(writer, watermark) => self.expect(writer, watermark),
+            Request::Progress => self.prolong_pass(),
             Request::Overflow => self.on_overflow(),
             Request::Route(route) => self.relaying.route = route,
         }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::lifecycle::Stage;
+use crate::protocols::map::unstable::Watermark;
 use crate::protocols::negotiation::{self, ProtocolId};
 use crate::protocols::{gauges, handover, map, queries, reach, topics};
 use crate::stacks::standard::Message;
@@ -104,6 +105,20 @@ pub(crate) enum Extension {
     Inquiry { seed: SocketPeer },
     /// Answers an `Inquiry`: the sender knows this seed.
     Vouch { seed: SocketPeer },
+    /// Announces the sender's writes to the map, and asks for a `MapReport`. A poll is a *survey* if
+    /// its sender is leaving.
+    MapPoll { watermark: Watermark, is_survey: bool },
+    /// Answers a `MapPoll`. The sender has the first `have` writes of the receiver.
+    MapReport { have: u64, replica: ReplicaState, is_survey: bool },
+}
+
+/// What a member reports about its replica of the map.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) enum ReplicaState {
+    Complete,
+    CatchingUp,
+    /// The replica is full, or its node is leaving. Nobody should rely on it, or wait for it.
+    Unavailable,
 }
 
 /// An acknowledgement request or an acknowledgement that can travel through another member.
@@ -233,7 +248,7 @@ mod tests {
         }
 
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..8_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..10_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

@@ -22,8 +22,8 @@ use hashbrown::hash_map::{Entry, HashMap};
 use super::frame::{Frame, FrameKind};
 use super::order;
 use super::path::{
-    Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, PathStats, Receiver, Rtt, Scratch,
-    Sender, Totals,
+    Bulk, Class, Fragment, Incoming, Lane, Message, MtuMessage, Packet, PathStats, Receiver, Rtt,
+    Scratch, Sender, Totals,
 };
 use super::recycling::Recycler;
 use crate::SocketPeer;
@@ -59,6 +59,9 @@ const BACKLOG: usize = 128 << 10;
 /// If only one path is backlogged, it may queue this many bytes of paced frames before their writer
 /// has to wait. The longest frame still fits into the rest of the queue.
 const LAG: usize = BULK_QUEUE / 2;
+
+/// A queue that takes this long to send counts as long before it has reached `LAG`.
+const LONG_WAIT: Duration = Duration::from_secs(4);
 
 /// When this many paths are backlogged, the node sends no further long replies on these paths.
 const BACKLOGGED: usize = 64;
@@ -187,13 +190,31 @@ impl Paths {
         path.is_some_and(|it| it.bulk_arrived_at > Some(since) && !it.sender.is_stalled())
     }
 
-    /// Whether the writer of paced frames must wait for a backlogged path. Stalled paths are
-    /// ignored. If there are several recipients, one of them may lag by up to `LAG`.
-    pub(crate) fn is_congested(&self, recipients: usize) -> bool {
+    /// The peers that answer, and whose paths are backlogged with paced frames.
+    pub(crate) fn behind(&self) -> impl Iterator<Item = SocketPeer> {
+        let is_behind = |it: &Sender| !it.is_stalled() && it.bulk.paced_bytes() >= self.backlog();
+        self.backlogged.iter().copied().filter(move |it| self.sender(*it).is_some_and(is_behind))
+    }
+
+    /// Whether the path to a peer is open, and the peer still acknowledges.
+    pub(crate) fn is_answering(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_some_and(|it| !it.is_stalled())
+    }
+
+    /// Whether the peer answers, but is so far behind that a frame of this class is better left to
+    /// anti-entropy. A longer queue would delay the frames of other services.
+    pub(crate) fn is_far_behind(&self, peer: SocketPeer, class: Class) -> bool {
+        let Some(sender) = self.sender(peer).filter(|it| !it.is_stalled()) else { return false };
+        let queued =
+            if class == Class::Paced { sender.bulk.paced_bytes() } else { sender.bulk.bytes() };
+        queued >= LAG || queued >= LAG / 4 && sender.time_to_send(queued) >= LONG_WAIT
+    }
+
+    /// Whether the writer of paced frames must wait for the peers that are `behind`, if it may skip
+    /// none of them. If there are several recipients, one of them may lag by up to `LAG`.
+    pub(crate) fn is_congested(&self, recipients: usize, behind: &[SocketPeer]) -> bool {
         let allowance = if recipients > 1 { self.budget.cap(budget::ALLOWANCE, LAG) } else { 0 };
-        let queues =
-            self.backlogged().filter(|it| !it.is_stalled()).map(|it| it.bulk.paced_bytes());
-        let mut long = queues.filter(|bytes| *bytes >= self.backlog());
+        let mut long = behind.iter().filter_map(|it| Some(self.sender(*it)?.bulk.paced_bytes()));
         long.next().is_some_and(|bytes| bytes >= allowance || long.next().is_some())
     }
 

@@ -68,7 +68,7 @@ fn a_writer_waits_for_two_backlogged_paths_or_one_beyond_its_allowance() {
         for _ in 0..frames {
             one.send_bulk(Duration::ZERO, to, Class::Paced, Bulk::new(&answer(64 << 10)));
         }
-        one.paths.is_congested(3)
+        one.paths.is_congested(3, &Vec::from_iter(one.paths.behind()))
     };
     assert_eq!([1, 2].map(|frames| is_congested(&[peer(2), peer(3)], frames)), [false, true]);
     assert_eq!([31, 32].map(|frames| is_congested(&[peer(2)], frames)), [false, true]);

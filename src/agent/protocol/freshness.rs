@@ -18,7 +18,7 @@ pub struct Staleness {
 /// Accompanies a read of the map, and says whether the local replica is up to date.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MapMark {
-    /// False before the first synchronisation, while the replica is full, and while the node is cut off.
+    /// False before the first synchronisation, while the replica is full or lagging, and while the node is cut off.
     pub synchronized: bool,
     /// Why keys may be missing or outdated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,6 +68,7 @@ impl From<Stale> for Staleness {
             Stale::Unanswered => "unanswered",
             Stale::Recovering | Stale::MapOutdated => "recovering",
             Stale::MapUnsynchronized => "unsynchronized",
+            Stale::MapLagging => "lagging",
             Stale::MapFull => "full",
             _ => "other",
         };

@@ -37,8 +37,9 @@ impl Service {
     pub(super) async fn map_mark(&self) -> MapMark {
         let is_complete = self.synchronize().await;
         let stale = self.cluster.map().freshness().err();
+        let is_lagging = stale == Some(Stale::MapLagging);
         MapMark {
-            synchronized: is_complete && !stale.is_some_and(is_cut_off),
+            synchronized: is_complete && !is_lagging && !stale.is_some_and(is_cut_off),
             stale: stale.map(Into::into),
         }
     }
@@ -108,6 +109,7 @@ mod tests {
 
     use super::*;
     use crate::agent::service::Result;
+    use crate::cluster::testing::Link;
     use crate::cluster::{Cluster, Config, MemoryNetwork, Uncertainty};
 
     async fn until(condition: impl Fn() -> bool) -> Result<()> {
@@ -157,6 +159,23 @@ mod tests {
             until(|| cause(&few[0]).is_none()).await?;
             assert!(few[0].map().get("k").is_some());
         }
+        Ok(())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lagging_replica_is_not_fit_for_an_export_but_is_not_cut_off() -> Result<()> {
+        let network = MemoryNetwork::new(1);
+        let nodes = five(&network, None).await?;
+        network.set_link(nodes[4].address(), Link::default().rate(1_000_000));
+        for key in 0..100 {
+            nodes[0].map().put(key.to_string(), vec![0; 10_000]).await?;
+        }
+        sleep(Duration::from_secs(3)).await;
+        let mark = Service::new(&nodes[4]).map_mark().await;
+        assert!(!mark.synchronized && mark.stale.is_some_and(|it| it.cause == "lagging"));
+        assert_eq!(cause(&nodes[4]), None);
+        until(|| nodes[4].map().freshness().is_ok()).await?;
+        assert_eq!(nodes[4].map().status().keys, 100);
         Ok(())
     }
 

@@ -84,6 +84,8 @@ struct Map {
     bytes: u64,
     capacity: u64,
     synchronized: bool,
+    #[serde(default)]
+    lagging: bool,
     full: bool,
     durable: bool,
     store_error: Option<String>,
@@ -293,6 +295,7 @@ fn map(map: &Map) -> String {
         let entries = counted(map.hidden, "ephemeral entry", "ephemeral entries");
         parts.push(format!("{entries} of absent members, for up to an hour"));
     }
+    parts.extend(map.lagging.then(|| "lagging behind a writer: check this node's network".into()));
     parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
     parts.extend(map.store_error.as_ref().map(|it| format!("cannot be stored: {}", printable(it))));
     parts.join("; ")

@@ -336,6 +336,7 @@ impl Endpoint {
                 && (self.services.queries.is_answering(&self.view) || self.view.runs_shards),
             is_flushed,
             is_draining: self.services.topics.is_draining(self.lifecycle_view())
+                || !self.services.map.catching_up(self.view.now).is_empty()
                 || self.services.placements.is_draining(self.lifecycle_view()),
         };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);

@@ -266,6 +266,7 @@ impl Endpoint {
         let departure = now.saturating_add(timeout);
         let deadline = if is_late { departure } else { now };
         self.services.topics.stop_draining_at(deadline, departure);
+        self.services.map.stop_draining_at(deadline);
         self.services.placements.stop_draining_at(deadline);
         self.services.placements.schedule_last_stops(departure, timeout);
         self.drain_and_leave(now, timeout);
@@ -275,6 +276,8 @@ impl Endpoint {
     /// a subscriber is catching up with this node's publications. A subscriber may be behind by up
     /// to the [lag allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to
     /// set a hard deadline.
+    ///
+    /// A node with the last complete replica of the map also stays while another one catches up.
     pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
         self.drain_placements();
@@ -282,13 +285,17 @@ impl Endpoint {
         self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
     }
 
-    /// During [`drain_and_leave`](Self::drain_and_leave), returns the subscribers that are still
-    /// catching up. The node waits for them even past the timeout.
+    /// During [`drain_and_leave`](Self::drain_and_leave), returns the subscribers and replicas that
+    /// are still catching up. The node waits for them even past the timeout.
     #[must_use]
     pub fn catching_up(&self) -> Vec<Member> {
         let topics = &self.services.topics;
         let all = topics.is_draining(self.lifecycle_view()).then(|| topics.machine().catching_up());
-        all.into_iter().flatten().map(|(id, _)| self.view.describe(id)).collect()
+        let mut ids = self.services.map.catching_up(self.view.now);
+        ids.extend(all.into_iter().flatten().map(|(id, _)| id));
+        ids.sort_unstable();
+        ids.dedup();
+        ids.into_iter().map(|id| self.view.describe(id)).collect()
     }
 
     /// Stops the node at once, as a crash would. Its state can still be read.

@@ -39,6 +39,7 @@ pub(crate) enum WarningKey {
     Subscriber(SocketPeer),
     Subscription(Pattern),
     Receiver(SocketPeer),
+    Replica(SocketPeer),
     Clock,
     FutureWrite,
     Ephemeral,

@@ -42,6 +42,9 @@ pub enum Stale {
     /// The replica has not been compared with the others since a partition or a pause.
     #[error("the node has only just reached the other members again, and is catching up")]
     MapOutdated,
+    /// A writer has left the replica behind, because the node or its link is too slow.
+    #[error("the node's replica lags behind the writes of another member, and is catching up")]
+    MapLagging,
 }
 
 /// Tracks the early signs of a network outage, and when the latest outage took place.

@@ -28,13 +28,18 @@ mod acknowledging;
 mod clocks;
 mod confirming;
 mod format;
+mod lagging;
 mod leases;
 mod owners;
+mod pacing;
+mod polling;
 mod reading;
 mod returning;
 mod routing;
+mod sending;
 mod starting;
 mod storage;
+mod succession;
 mod watch;
 mod writing;
 
@@ -51,13 +56,18 @@ pub use writing::{Write, WriteError, WriteId};
 use self::acknowledging::{Askers, acknowledgement};
 use self::clocks::{Clocks, NO_WRITER};
 use self::confirming::Confirmations;
+use self::lagging::Lagging;
 use self::leases::Leases;
 use self::owners::Owners;
+use self::pacing::Pacing;
+use self::polling::Polling;
 use self::reading::Reader;
 use self::returning::CatchUp;
 use self::routing::Routing;
+use self::sending::send;
 use self::starting::FirstSync;
 use self::storage::Storage;
+use self::succession::Succession;
 use self::watch::Watches;
 use super::Service;
 use super::machine::ServiceMachine;
@@ -66,11 +76,12 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Member, Metrics, Requirement, Stale, Warning};
+use crate::protocols::fanout::Route;
 use crate::protocols::lifecycle::synchronization;
+use crate::protocols::map::unstable::Watermark;
 use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::transport::frame::{Frame, Receipt, WritesAck, WritesAsk};
-use crate::transport::path::{Bulk, Class};
+use crate::transport::frame::{Extension, Frame, Receipt, ReplicaState, WritesAck, WritesAsk};
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
@@ -81,6 +92,12 @@ pub(crate) struct MapService {
     pub(super) first_sync: FirstSync,
     catch_up: CatchUp,
     routing: Routing,
+    pacing: Pacing,
+    polling: Polling,
+    lagging: Lagging,
+    succession: Succession,
+    /// The members that were catching up when this node left with the last complete replica.
+    pub(super) incomplete: Vec<Member>,
     owners: Owners,
     leases: Leases,
     pub(crate) watches: Watches,
@@ -113,6 +130,11 @@ impl MapService {
             first_sync: FirstSync::new(config, seed.rotate_left(4)),
             catch_up: CatchUp::default(),
             routing: Routing::new(seed.rotate_left(12)),
+            pacing: Pacing::default(),
+            polling: Polling::default(),
+            lagging: Lagging::default(),
+            succession: Succession::default(),
+            incomplete: Vec::new(),
             leases: Leases::default(),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
@@ -144,6 +166,15 @@ impl MapService {
 
     pub(super) fn unflushed(&self) -> Option<Vec<Member>> {
         self.confirmations.unflushed.clone()
+    }
+
+    /// The members for which a leaving node stays beyond the timeout of its flush.
+    pub(crate) fn catching_up(&self, now: Duration) -> Vec<SocketPeer> {
+        self.succession.awaited(now)
+    }
+
+    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
+        self.succession.end_by(deadline);
     }
 
     pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {
@@ -197,6 +228,8 @@ impl MapService {
             Err(Stale::MapUnsynchronized)
         } else if self.catch_up.is_outdated(lifecycle.view) {
             Err(Stale::MapOutdated)
+        } else if self.machine().is_lagging() {
+            Err(Stale::MapLagging)
         } else {
             lifecycle.check_outage()
         }
@@ -221,6 +254,7 @@ impl MapService {
             synchronized: machine.is_synchronized(),
             catching_up: !machine.is_synchronized() && self.first_sync.is_behind(),
             outdated: self.catch_up.is_outdated(view),
+            lagging: machine.is_lagging(),
             full: machine.is_full(),
             durable: storage.is_some(),
             unstored: storage.map_or(0, |storage| storage.unstored(replica)) as u64,
@@ -237,6 +271,7 @@ impl MapService {
     }
 
     pub(crate) fn report(&self, metrics: &mut Metrics) {
+        self.pacing.report(metrics);
         metrics.clock_offsets.extend(self.clocks.offsets.iter().map(|(id, offset)| (*id, *offset)));
     }
 
@@ -265,6 +300,10 @@ impl MapService {
         from: SocketPeer,
         message: Message<SocketPeer>,
     ) {
+        let is_left_behind = self.machine().is_synchronized() && self.machine().is_lagging();
+        if is_left_behind && !self.lagging.admit(cx.view, from, &message) {
+            return;
+        }
         let interval = cx.view.config.gossip_interval;
         let message = match (&message, &mut self.storage) {
             _ if cx.view.config.client => None,
@@ -282,6 +321,7 @@ impl MapService {
             }
             (Message::Query(_), _) => {
                 self.serves_until = cx.now + interval;
+                self.succession.on_fetch(cx.now);
                 Some(message).filter(|_| cx.transport.paths.has_capacity_for_reply(from))
             }
             (Message::Answer(_), Some(storage)) => {
@@ -292,6 +332,42 @@ impl MapService {
             }
         };
         message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
+    }
+
+    /// Handles a writer's [poll](polling), or a leaving node's [survey](succession).
+    pub(super) fn on_poll(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        watermark: Watermark,
+        is_survey: bool,
+    ) {
+        if !cx.view.serves(from) {
+            return;
+        }
+        self.request(cx, Request::Expect(from, watermark));
+        let replica = if self.machine().is_full() || cx.lifecycle.is_leaving() {
+            ReplicaState::Unavailable
+        } else if self.machine().is_complete() && !self.catch_up.is_outdated(cx.view) {
+            ReplicaState::Complete
+        } else {
+            ReplicaState::CatchingUp
+        };
+        let have = self.machine().replica().seen().prefix(watermark.writer);
+        cx.send(&[from], Frame::Extension(Extension::MapReport { have, replica, is_survey }));
+    }
+
+    pub(super) fn on_report(
+        &mut self,
+        from: SocketPeer,
+        have: u64,
+        replica: ReplicaState,
+        is_survey: bool,
+    ) {
+        self.polling.on_report(from, have, replica);
+        if is_survey {
+            self.succession.on_report(from, replica);
+        }
     }
 
     pub(super) fn on_refused(&mut self, cx: &mut Cx<'_>) {
@@ -331,7 +407,7 @@ impl MapService {
         self.machine().next_dot().counter
     }
 
-    fn admit(&self, cx: &Cx<'_>, write: &Write) -> Result<map::Write, WriteError> {
+    fn admit(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<map::Write, WriteError> {
         let storage = self.storage.as_ref();
         if cx.lifecycle.is_leaving() {
             return Err(WriteError::Closed);
@@ -344,9 +420,9 @@ impl MapService {
         }
         let write = write.stamped(cx.view);
         self.machine().check(&write)?;
-        let is_blocked = cx.transport.paths.is_congested(cx.view.neighborhood().peers().len())
-            || storage.is_some_and(|it| it.is_behind());
-        if is_blocked { Err(WriteError::Blocked) } else { Ok(write) }
+        let is_storing = storage.is_some_and(|it| it.is_behind());
+        self.renew_route(cx);
+        if is_storing || self.pacing.blocks(cx) { Err(WriteError::Blocked) } else { Ok(write) }
     }
 
     fn count_own_replica(&mut self, cx: &Cx<'_>) {
@@ -364,16 +440,26 @@ impl MapService {
     }
 
     fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
-        if let Request::Write(_) | Request::Retract(_) = request
-            && let Some(route) = self.routing.poll(cx.view)
-        {
-            self.step(cx, Event::Request(Request::Route(route)));
+        if let Request::Write(_) | Request::Retract(_) = request {
+            self.renew_route(cx);
         }
         self.step(cx, Event::Request(request));
     }
 
+    fn renew_route(&mut self, cx: &mut Cx<'_>) {
+        if let Some(route) = self.routing.poll(cx.view) {
+            self.set_route(cx, route);
+        }
+    }
+
+    fn set_route(&mut self, cx: &mut Cx<'_>, route: Route<SocketPeer>) {
+        self.pacing.on_route(cx.view, &route);
+        self.step(cx, Event::Request(Request::Route(route)));
+    }
+
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let was_full = self.machine().is_full();
+        let was_lagging = self.machine().is_lagging();
         let sender = if let Event::Message { from, .. } = event { Some(from) } else { None };
         self.protocol.step(cx, event);
         let mut has_compared = false;
@@ -384,6 +470,8 @@ impl MapService {
                         let before = old.as_ref().map_or(0, Entry::stamp);
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
+                    } else if let Some(own) = &new {
+                        self.polling.on_write(cx.view, own.size());
                     }
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
                 }
@@ -399,7 +487,7 @@ impl MapService {
         if self.machine().is_full() && !was_full {
             cx.events.warn(Warning::MapFull);
         }
-        if has_compared {
+        if has_compared || self.machine().is_lagging() != was_lagging {
             self.update_freshness(cx.lifecycle);
         }
         self.restore_ephemeral(cx);
@@ -448,6 +536,8 @@ impl Service for MapService {
             self.protocol.host.deadline(),
             self.first_sync.deadline(),
             self.leases.deadline(),
+            self.polling.deadline(),
+            self.succession.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(view.now),
             self.storage.as_ref().and_then(|storage| storage.deadline(view.now)),
@@ -463,8 +553,19 @@ impl Service for MapService {
             if timer == Event::Timer(map::Timer::Purge) {
                 self.protocol.host.ignore_lateness();
             }
+            let is_period = timer == Event::Timer(map::Timer::Period);
             self.step(cx, timer);
+            if is_period {
+                let requests = self.lagging.on_period(cx, &self.protocol.machine);
+                requests.into_iter().flatten().for_each(|request| self.request(cx, request));
+            }
         }
+        if let Some(members) = self.polling.on_timeout(cx, self.protocol.machine.next_dot())
+            && let Some(route) = self.routing.judge(cx.view, members)
+        {
+            self.set_route(cx, route);
+        }
+        self.succession.on_timeout(cx, &self.protocol.machine);
         if let Some((from, message)) = self.storage.as_mut().and_then(|it| it.pop_deferred(cx.now))
         {
             self.step(cx, Event::Message { from, message });
@@ -481,6 +582,8 @@ impl Service for MapService {
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         self.confirmations.on_member(cx.view, id);
         self.routing.invalidate();
+        self.polling.on_member(cx.view, id);
+        self.succession.on_member(cx.view, id);
         let mut has_hidden = false;
         for (key, is_live) in self.owners.update(cx.view, id) {
             self.changes += 1;
@@ -515,6 +618,7 @@ impl Service for MapService {
         self.owners.retry_postponed();
         self.restore_ephemeral(cx);
         self.clocks.review(cx);
+        self.pacing.warn_of_slow_replicas(cx);
         if self.machine().is_synchronized()
             && let Some(source) = self.catch_up.review(cx.lifecycle)
         {
@@ -532,36 +636,22 @@ impl Service for MapService {
 
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.confirmations.flush(cx, self.writes());
+        self.succession.begin(cx.view, &self.protocol.machine);
     }
 
     /// A leaving node may hold the only copy of a write. So it waits until its own writes are
-    /// confirmed, and until no other node is copying from it.
+    /// confirmed, until no other node is copying from it, and until its [`succession`] is settled.
     fn is_flushed(&self, lifecycle: LifecycleView<'_>) -> bool {
         let is_unsent = self.has_written() && lifecycle.is_unjoined();
-        self.confirmations.is_empty() && !is_unsent && self.serves_until <= lifecycle.view.now
+        let is_serving = lifecycle.view.now < self.serves_until;
+        self.confirmations.is_empty() && !is_unsent && !is_serving && self.succession.is_settled()
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.confirmations.close(cx, after_flush && self.has_written());
+        for id in self.succession.end().into_iter().filter(|_| after_flush) {
+            self.incomplete.push(cx.view.describe(id));
+            cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
+        }
     }
-}
-
-fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
-    let class = match message {
-        // A digest needs no retransmission, so send it as a plain datagram, which saves the
-        // acknowledgement.
-        Message::Digest(_) if to.iter().all(|it| cx.transport.paths.is_open(*it)) => {
-            return cx.send(to, Frame::Map(message));
-        }
-        Message::Digest(_) => Class::Plain,
-        // Relayed writes cause no backpressure, so that another writer cannot block this node's own
-        // writes.
-        Message::Routed { is_relayed: true, ref entries, .. } => {
-            cx.metrics.writes_relayed += entries.len() as u64;
-            Class::Plain
-        }
-        Message::Writes { .. } | Message::Routed { .. } => Class::Paced,
-        Message::Query(_) | Message::Answer(_) => Class::Repair,
-    };
-    cx.transport.send_bulk(cx.now, to, class, Bulk::new(&Frame::Map(message)));
 }

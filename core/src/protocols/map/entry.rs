@@ -263,7 +263,7 @@ impl Entry {
         })
     }
 
-    pub(super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         Self::size_of(self.key().len(), self.value().map_or(0, <[u8]>::len))
     }
 

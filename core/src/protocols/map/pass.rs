@@ -261,6 +261,16 @@ impl<P: Peer> Map<P> {
         context.notify(Notice::Compared { with: pass.peer, result });
     }
 
+    /// Whether a pass with a complete replica is in progress.
+    pub(crate) fn has_complete_source(&self) -> bool {
+        self.pass.as_ref().is_some_and(|pass| pass.is_peer_synchronized)
+    }
+
+    /// Restarts the timeout of the query in flight.
+    pub(super) fn prolong_pass(&mut self) {
+        self.pass.iter_mut().for_each(|pass| pass.waited = 0);
+    }
+
     /// Counts a period, and ends a pass that has timed out.
     pub(super) fn time_pass(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(pass) = self.pass.take_if(|pass| pass.waited >= self.settings.timeout) {

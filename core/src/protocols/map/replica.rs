@@ -89,7 +89,7 @@ impl Replica {
     }
 
     /// Whether the replica has never heard of a write.
-    pub(super) fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.entries.len() == 0 && self.seen.len() == 0
     }
 

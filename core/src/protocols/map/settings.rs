@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::fanout::{FANOUT, Route};
 use crate::protocols::map::entry::{Entry, InvalidEntry, Write};
+use crate::protocols::map::lagging::Watermark;
 use crate::{Peer, Ticks};
 
 /// The settings of [`Map`](super::Map). They may differ between nodes.
@@ -142,6 +143,12 @@ pub enum Request<P: Peer> {
     /// Deletes a key's value if this node wrote it since it last started. Unlike a delete, this
     /// never overrides a newer write by another node.
     Retract(String),
+    /// This member has announced which of its writes should have arrived.
+    #[doc(hidden)]
+    Expect(P, Watermark),
+    /// Data is still arriving from the peer of the pass, so the pass should not time out.
+    #[doc(hidden)]
+    Progress,
 }
 
 /// What the map reports to the application.

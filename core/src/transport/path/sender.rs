@@ -182,6 +182,11 @@ impl Sender {
         self.queue.len()
     }
 
+    /// Estimates how long `bytes` take to send with the current window.
+    pub(crate) fn time_to_send(&self, bytes: usize) -> Duration {
+        self.rtt.smoothed() * (bytes / self.congestion.window()) as u32
+    }
+
     /// Whether the peer may have failed.
     pub(crate) fn is_stalled(&self) -> bool {
         !self.is_open || self.buffer.timeouts >= PERSISTENT

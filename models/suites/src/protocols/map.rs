@@ -12,6 +12,7 @@ mod host;
 mod properties;
 
 use rumormill_core::bytes::Bytes;
+use rumormill_core::protocols::map::unstable::Watermark;
 use rumormill_core::protocols::map::{Request, Settings, Spread, Write};
 use rumormill_core::unstable::fanout::{Route, Zone};
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
@@ -23,7 +24,9 @@ use crate::Suite;
 use crate::bugs;
 use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
-use properties::{At, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties};
+use properties::{
+    At, CAUGHT_UP, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
+};
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::map::Map<ModelPeer>;
@@ -67,6 +70,10 @@ pub(super) fn suites() -> Vec<Suite> {
                         relay, without anti-entropy";
     let broken_about =
         "the map: a write travels down a chain of three nodes; any of them crashes; in rounds";
+    let lagging_about = "the map: a node starts beside a complete replica, and one that its writer \
+                         has left behind; up to two passes";
+    let orphaned_about = "the map: one of two replicas lags behind a writer that has gone, and no \
+                          replica has that writer's last write; one message is lost";
     let (mail, rumor) = (Spread::Mail { fanout: 1 }, Spread::Rumor { fanout: 1 });
     vec![
         Suite::new("map-conflict-2", conflict_about, conflict::<Machine>).with_bugs(
@@ -130,6 +137,10 @@ pub(super) fn suites() -> Vec<Suite> {
             ],
         ),
         Suite::new("map-broken-route-3", broken_about, broken_route),
+        Suite::new("map-lagging-3", lagging_about, lagging::<Machine>)
+            .with_bugs(lagging::<Seeded>, &[("vouches_while_lagging", COMPLETE)]),
+        Suite::new("map-orphaned-2", orphaned_about, orphaned::<Machine>)
+            .with_bugs(orphaned::<Seeded>, &[("waits_for_lost_writes", CAUGHT_UP)]),
         Suite::new("map-rumor-3", spread_about("rumour mongering"), move || spreading(rumor)),
     ]
 }
@@ -348,5 +359,37 @@ fn spreading(spread: Spread) -> Case<Host<Machine>, ()> {
     case.setting.requests = requests([(1, delete("a"))]);
     case.setting.faults.loss = Fault::AtMost(1);
     stop_after(1, &mut case);
+    case
+}
+
+/// The nodes 0 and 1 are synchronised, but only node 0 has the first write of the writer 0xb. Node 1
+/// has learned from `writer` that `due` of these writes should have arrived.
+fn left_behind<X: Protocol<ModelPeer>>(
+    nodes: usize,
+    writer: ModelPeer,
+    due: u64,
+    claims: &[&str],
+) -> Case<Host<X>, ()> {
+    let mut disks = vec![origin(); nodes];
+    disks[0] = origin().written(0xb, &[put("b")]);
+    let mut case = case(&disks, &settings(), claims);
+    let watermark = Watermark { writer: 0xb, due, written: due };
+    case.setting.first_requests = vec![
+        (ModelPeer(0), Request::Synchronized),
+        (ModelPeer(1), Request::Synchronized),
+        (ModelPeer(1), Request::Expect(writer, watermark)),
+    ];
+    case
+}
+
+fn lagging<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let mut case = left_behind(3, ModelPeer(0), 1, &[COMPLETE]);
+    stop_after(2, &mut case);
+    case
+}
+
+fn orphaned<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let mut case = left_behind(2, ModelPeer(2), 2, &[COMPLETE, CAUGHT_UP]);
+    case.setting.faults.loss = Fault::AtMost(1);
     case
 }

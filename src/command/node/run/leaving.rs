@@ -11,13 +11,13 @@ use crate::command::support::output::{log_info, log_warn, printable};
 use crate::command::support::signals::{Signals, postpone_forced_exit};
 
 /// How long a leaving node waits for other members to receive its messages. The wait is extended
-/// while a subscriber is catching up.
+/// while a subscriber or a replica is catching up.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often a long flush is checked for progress.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Flushes and leaves the cluster. A second signal ends the wait for lagging subscribers.
+/// Flushes and leaves the cluster. A second signal ends the wait for lagging members.
 pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<(), Unconfirmed> {
     let mut leaving = pin!(cluster.drain_and_leave(FLUSH_TIMEOUT));
     // Ignore further signals during the normal flush. A supervisor may signal both the process and
@@ -34,7 +34,7 @@ pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<()
     }
     if let awaited @ [_, ..] = &cluster.catching_up()[..] {
         log_info(format_args!(
-            "waiting for subscribers to catch up: {}; another Ctrl-C or SIGTERM leaves without them",
+            "waiting for subscribers or replicas to catch up: {}; another Ctrl-C or SIGTERM leaves without them",
             listed(awaited)
         ));
     }
@@ -54,6 +54,12 @@ pub(super) fn warn_of_unflushed(cluster: &Cluster) {
     if !unflushed.publications.is_empty() {
         let members = listed(&unflushed.publications);
         log_warn(format_args!("the last publications may be lost: not confirmed by {members}"));
+    }
+    if !unflushed.replicas.is_empty() {
+        let members = listed(&unflushed.replicas);
+        log_warn(format_args!(
+            "keys may be lost: this node had the last complete replica, and {members} had not caught up"
+        ));
     }
     if let Some(members) = unflushed.writes {
         let members = if members.is_empty() { "any other member".into() } else { listed(&members) };

@@ -2,9 +2,10 @@
 //!
 //! The writer sends to a few *relays*, which forward the writes to further members. A *route* is
 //! the order of these relays. Each writer shuffles its route, so that different writers load
-//! different members. It reshuffles periodically, so that no member depends on a slow relay for
-//! long.
+//! different members, and then moves the [unfit](Fitness) members to the leaves. Members of earlier
+//! releases do not report their progress, so the writer also reshuffles periodically.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -14,8 +15,9 @@ use rand::seq::SliceRandom;
 
 use crate::SocketPeer;
 use crate::cluster::MemberState;
+use crate::cluster::services::fitness::Fitness;
 use crate::cluster::view::NodeView;
-use crate::protocols::fanout::{Route, saves_copies};
+use crate::protocols::fanout::{Progress, Route, saves_copies};
 
 /// How long a route is kept, in probe intervals. This is much longer than the slow start that
 /// congestion control needs after each change of relays.
@@ -24,11 +26,18 @@ const LIFETIME: u32 = 30;
 pub(super) struct Routing {
     random: Xoshiro256PlusPlus,
     valid_until: Duration,
+    route: Route<SocketPeer>,
+    fitness: Fitness,
 }
 
 impl Routing {
     pub(super) fn new(seed: u64) -> Self {
-        Self { random: SeedableRng::seed_from_u64(seed), valid_until: Duration::ZERO }
+        Self {
+            random: SeedableRng::seed_from_u64(seed),
+            valid_until: Duration::ZERO,
+            route: Route::default(),
+            fitness: Fitness::default(),
+        }
     }
 
     pub(super) fn invalidate(&mut self) {
@@ -47,9 +56,28 @@ impl Routing {
         let mut relays = Vec::from_iter(relays.map(|id| (view.zone_of(id), id)));
         let (own, fanout) = (view.zone_of(view.id()), usize::from(view.config.map_fanout));
         if !saves_copies(fanout, own, relays.iter().map(|(zone, _)| *zone)) {
-            return Some(Route::default());
+            relays.clear();
         }
         relays.shuffle(&mut self.random);
-        Some(Route::new(own, relays))
+        self.route = Route::new(own, relays);
+        Some(self.promote(fanout))
+    }
+
+    /// Judges the members by their progress, and returns a new route if a rank has changed.
+    pub(super) fn judge(
+        &mut self,
+        view: &NodeView,
+        mut members: Vec<Progress<SocketPeer>>,
+    ) -> Option<Route<SocketPeer>> {
+        let fanout = view.config.map_fanout.into();
+        let hops = self.route.hops(fanout).into_iter();
+        let relays = BTreeMap::from_iter(hops.filter_map(|hop| Some((hop.member, hop.relay?))));
+        members.iter_mut().for_each(|it| it.relay = relays.get(&it.member).copied());
+        self.fitness.judge(&members).then(|| self.promote(fanout))
+    }
+
+    fn promote(&mut self, fanout: usize) -> Route<SocketPeer> {
+        self.route.promote(fanout, |member| self.fitness.rank(member));
+        self.route.clone()
     }
 }

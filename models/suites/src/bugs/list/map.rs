@@ -6,6 +6,7 @@
 use super::Bug;
 
 const FANOUT: &str = "protocols/fanout.rs";
+const LAGGING: &str = "protocols/map/lagging.rs";
 const MAP: &str = "protocols/map.rs";
 const PASS: &str = "protocols/map/pass.rs";
 const REPLICA: &str = "protocols/map/replica.rs";
@@ -177,5 +178,19 @@ pub(super) const BUGS: &[Bug] = &[
         file: SPREADING,
         right: "members.retain(|member| !routed.contains(member));",
         wrong: "members.clear();",
+    },
+    Bug {
+        name: "vouches_while_lagging",
+        thought: "a replica that was synchronised once has the whole map",
+        file: LAGGING,
+        right: " && !self.is_lagging()",
+        wrong: "",
+    },
+    Bug {
+        name: "waits_for_lost_writes",
+        thought: "some replica has every write that is due",
+        file: LAGGING,
+        right: "self.end_lags(|lag| lag.is_orphaned);",
+        wrong: "",
     },
 ];

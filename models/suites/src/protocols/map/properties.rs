@@ -16,6 +16,8 @@ pub(super) const ORDERED: &str = "a write wins over every write of its key that 
 pub(super) const GONE: &str = "a version that a node knows to be deleted or replaced never returns";
 pub(super) const CONVERGED: &str = "the replicas of the running nodes are equal";
 pub(super) const PURGED: &str = "no running node holds a tombstone";
+pub(super) const COMPLETE: &str = "a synchronised replica that does not lag has every due write";
+pub(super) const CAUGHT_UP: &str = "no replica lags";
 pub(super) const SHARED: &str = "the writes of a full replica reach one that has capacity";
 
 pub(super) type At<'a, X> = Snapshot<'a, Host<X>, ()>;
@@ -33,6 +35,13 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
         Property::new(PURGED, PropertyKind::AgainIfFair, |at| {
             summaries(at).all(|it| !it.is_alive || it.replica.tombstones() == 0)
         }),
+        Property::new(COMPLETE, PropertyKind::Always, |at| {
+            let mut complete = summaries(at).filter(|it| it.is_synchronized && !it.is_lagging);
+            complete.all(|it| writes(at).all(|write| it.replica.seen().contains(write.dot)))
+        }),
+        Property::new(CAUGHT_UP, PropertyKind::AgainIfFair, |at| {
+            summaries(at).all(|it| !it.is_lagging)
+        }),
         Property::new(SHARED, PropertyKind::AlmostSurely, |at| {
             summaries(at).any(|it| writes(at).all(|write| it.replica.seen().contains(write.dot)))
         }),
@@ -46,14 +55,23 @@ struct NodeSummary {
     replica: Replica,
     is_alive: bool,
     holds_dead: bool,
+    is_synchronized: bool,
+    is_lagging: bool,
 }
 
 fn summaries<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> impl Iterator<Item = Arc<NodeSummary>> {
     at.of_each(|local: &Local<Host<X>, ()>| {
         let host = &local.node.protocol;
-        let replica = host.map().replica().clone();
+        let map = host.map();
+        let replica = map.replica().clone();
         let holds_dead = replica.entries(&[]).any(|entry| host.dead.contains(&entry.dot()));
-        NodeSummary { replica, is_alive: local.alive, holds_dead }
+        NodeSummary {
+            replica,
+            is_alive: local.alive,
+            holds_dead,
+            is_synchronized: map.is_synchronized(),
+            is_lagging: map.is_lagging(),
+        }
     })
 }
 

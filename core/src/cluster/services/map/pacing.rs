@@ -1,0 +1,99 @@
+//! Decides when a writer of the map has to wait.
+//!
+//! Anti-entropy repairs what a slow member misses, so the writer *skips* a slow minority. It waits
+//! only when most of its recipients are behind, which means that the writer itself is too fast.
+//!
+//! A skipped member must [learn](super::polling) that it is stale. The writer therefore still waits
+//! for a member of an earlier release, and for a relay that serves such a member.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::{iter, mem};
+
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::event::sink::WarningKey;
+use crate::cluster::services::bottlenecks::Bottlenecks;
+use crate::cluster::view::NodeView;
+use crate::cluster::{Capability, Metrics, Warning};
+use crate::protocols::fanout::Route;
+
+#[derive(Default)]
+pub(super) struct Pacing {
+    /// The members to which this node sends bulk writes directly. Each maps to the number of
+    /// recipients that it stands for, including itself.
+    children: BTreeMap<SocketPeer, usize>,
+    /// The members that the writer need not wait for.
+    skippable: BTreeSet<SocketPeer>,
+    /// The members for which a write has waited since `bottlenecks` was last sampled.
+    awaited: Vec<SocketPeer>,
+    bottlenecks: Bottlenecks,
+}
+
+/// Whether this node may leave a member behind. An overlay has no member list to poll, and a node
+/// with a memory limit has no room for the queues of lagging members.
+pub(super) fn may_skip(view: &NodeView, member: SocketPeer) -> bool {
+    !view.is_overlay() && !view.config.budget().is_limited() && answers_polls(view, member)
+}
+
+pub(super) fn answers_polls(view: &NodeView, member: SocketPeer) -> bool {
+    view.get(member).is_some_and(|it| it.announces(Capability::Watermarks))
+}
+
+impl Pacing {
+    pub(super) fn on_route(&mut self, view: &NodeView, route: &Route<SocketPeer>) {
+        self.children = view.neighbors().map(|member| (member, 1)).collect();
+        self.skippable = view.neighbors().filter(|member| may_skip(view, *member)).collect();
+        for (child, share) in route.clone().split(view.config.map_fanout.into()) {
+            let served = iter::once(&child).chain(share.iter());
+            let recipients = served.filter_map(|member| self.children.remove(member)).sum();
+            self.children.insert(child, recipients);
+            if !share.iter().all(|member| self.skippable.contains(member)) {
+                self.skippable.remove(&child);
+            }
+        }
+    }
+
+    /// Whether a write has to wait. If so, notes for whom.
+    pub(super) fn blocks(&mut self, cx: &Cx<'_>) -> bool {
+        let paths = &cx.transport.paths;
+        let mut behind = Vec::from_iter(paths.behind());
+        if behind.is_empty() {
+            return false;
+        }
+        let answering = self.children.iter().filter(|(child, _)| paths.is_answering(**child));
+        let recipients: usize = answering.map(|(_, count)| count).sum();
+        let late: usize = behind.iter().filter_map(|child| self.children.get(child)).sum();
+        if 2 * late <= recipients {
+            behind.retain(|member| !self.skippable.contains(member));
+            if !paths.is_congested(cx.view.neighborhood().peers().len(), &behind) {
+                return false;
+            }
+        }
+        self.awaited = behind;
+        true
+    }
+
+    /// Names the members that keep the writer waiting. If no recipient keeps up, the writer's own
+    /// link is the probable cause, and no member is named.
+    pub(super) fn warn_of_slow_replicas(&mut self, cx: &mut Cx<'_>) {
+        if !self.bottlenecks.is_due(cx.now) {
+            return;
+        }
+        let paths = &cx.transport.paths;
+        let mut awaited = mem::take(&mut self.awaited);
+        let is_child = |it: &SocketPeer| self.children.is_empty() || self.children.contains_key(it);
+        let keeps_up = |it| paths.is_answering(it) && !paths.is_draining(it);
+        if !awaited.is_empty() && !cx.view.neighbors().filter(is_child).any(keeps_up) {
+            awaited.clear();
+        }
+        for id in self.bottlenecks.sample(cx.now, &awaited) {
+            let warning = Warning::SlowReplica(cx.view.describe(id));
+            cx.events.warn_about(cx.now, WarningKey::Replica(id), warning);
+        }
+    }
+
+    pub(super) fn report(&self, metrics: &mut Metrics) {
+        metrics.held_back_by.extend(self.bottlenecks.reported());
+    }
+}

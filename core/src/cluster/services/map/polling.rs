@@ -1,0 +1,106 @@
+//! A busy writer of the map polls the members once per gossip interval.
+//!
+//! The poll tells a member which writes are due, so a replica that was left behind learns so. The
+//! member's report tells the writer whether that member is fit to relay. Both are plain datagrams,
+//! which do not wait behind the writes.
+//!
+//! ```text
+//! every gossip interval
+//!   due ← the number of writes that this node had made LAG_PERIODS intervals ago
+//!   if it has written enough since it last polled all members then send(POLL, due) to all members
+//!   else send(POLL, due) to the members that lacked a write at their latest poll
+//! ```
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use super::pacing::may_skip;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::view::NodeView;
+use crate::protocols::fanout::{LAG_PERIODS, Progress};
+use crate::protocols::map::Dot;
+use crate::protocols::map::unstable::Watermark;
+use crate::transport::frame::{Extension, Frame, ReplicaState};
+
+/// All members are polled after `1 / BUSY` of a batch has been written, which is 32 KiB by default.
+/// A member is skipped only when far more than that waits for it.
+const BUSY: u32 = 8;
+
+#[derive(Default)]
+pub(super) struct Polling {
+    /// The bytes that this node has written since it last polled all members.
+    volume: u64,
+    /// The number of this node's writes at each of the latest rounds, oldest first.
+    written: [u64; LAG_PERIODS],
+    members: BTreeMap<SocketPeer, Progress<SocketPeer>>,
+    next_round: Option<Duration>,
+}
+
+impl Polling {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.next_round
+    }
+
+    pub(super) fn on_write(&mut self, view: &NodeView, size: u64) {
+        self.volume += size;
+        if self.next_round.is_none() && self.is_busy(view) {
+            self.next_round = Some(view.now + view.config.gossip_interval);
+        }
+    }
+
+    pub(super) fn on_report(&mut self, from: SocketPeer, have: u64, replica: ReplicaState) {
+        if let Some(member) = self.members.get_mut(&from) {
+            let have = if replica == ReplicaState::Unavailable { member.sent } else { have };
+            member.acknowledged = member.acknowledged.max(have);
+        }
+    }
+
+    /// Resumes polling when a member returns that was declared failed while it lagged.
+    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer) {
+        if self.members.get(&id).is_some_and(|it| it.acknowledged < it.sent) {
+            self.next_round.get_or_insert(view.now);
+        }
+    }
+
+    /// Sends the polls if a round is due, and then returns the members' progress. `next` is the dot of
+    /// this node's next write.
+    pub(super) fn on_timeout(
+        &mut self,
+        cx: &mut Cx<'_>,
+        next: Dot,
+    ) -> Option<Vec<Progress<SocketPeer>>> {
+        self.next_round.take_if(|at| *at <= cx.now)?;
+        let view = cx.view;
+        let written = next.counter;
+        self.members.retain(|id, _| view.get(*id).is_some());
+        if self.is_busy(view) {
+            self.volume = 0;
+            for member in view.neighbors().filter(|id| may_skip(view, *id)) {
+                let new = Progress { member, relay: None, sent: 0, acknowledged: 0 };
+                self.members.entry(member).or_insert(new).sent = written;
+            }
+        }
+        let mut to = Vec::new();
+        for (id, member) in &mut self.members {
+            if member.acknowledged < member.sent && view.is_live(*id) {
+                member.sent = written;
+                to.push(*id);
+            }
+        }
+        let due = mem::replace(&mut self.written[0], written);
+        self.written.rotate_left(1);
+        if !to.is_empty() {
+            let watermark = Watermark { writer: next.writer, due, written };
+            cx.send(&to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
+            self.next_round = Some(cx.now + view.config.gossip_interval);
+        }
+        Some(self.members.values().copied().collect())
+    }
+
+    fn is_busy(&self, view: &NodeView) -> bool {
+        self.volume >= u64::from(view.config.limits.batch / BUSY).max(1)
+    }
+}

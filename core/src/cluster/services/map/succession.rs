@@ -1,0 +1,161 @@
+//! Keeps a leaving node from taking the last complete replica of the map with it.
+//!
+//! ```text
+//! when a node with a complete replica begins to leave, and then twice per gossip interval
+//!   survey the members: ask them for the state of their replicas
+//! the node may leave once
+//!   a member that is not leaving has a complete replica, or
+//!   no member is catching up
+//! ```
+//!
+//! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
+//! rely on the other.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Machine;
+use super::pacing::answers_polls;
+use crate::SocketPeer;
+use crate::cluster::Capability;
+use crate::cluster::context::Cx;
+use crate::cluster::view::NodeView;
+use crate::protocols::map::unstable::Watermark;
+use crate::transport::frame::{Extension, Frame, ReplicaState};
+
+/// The maximum number of members that are asked in one round.
+const ASKED: usize = 32;
+
+/// The number of rounds for which the node waits for members that do not answer.
+const ROUNDS: usize = 8;
+
+/// The node stops waiting if no member has fetched from it for this long. A value of the maximum
+/// size takes this long at 70 kbit/s.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
+const LONGEST: Duration = Duration::from_secs(3600);
+
+#[derive(Default)]
+pub(super) struct Succession {
+    survey: Option<Survey>,
+    /// When the node stops waiting regardless of progress.
+    deadline: Option<Duration>,
+}
+
+struct Survey {
+    /// The live members, each with its latest answer.
+    replicas: BTreeMap<SocketPeer, Option<ReplicaState>>,
+    rounds: usize,
+    next_round: Duration,
+    /// When the survey began, or a member last fetched from this node.
+    progressed_at: Duration,
+}
+
+impl Survey {
+    fn members_with(&self, state: Option<ReplicaState>) -> impl Iterator<Item = SocketPeer> {
+        self.replicas.iter().filter(move |(_, it)| **it == state).map(|(id, _)| *id)
+    }
+
+    fn successor(&self) -> Option<SocketPeer> {
+        self.members_with(Some(ReplicaState::Complete)).next()
+    }
+
+    /// The members to ask in this round. A successor is asked again, since it may yet learn that it
+    /// lags.
+    fn asked(&self) -> Vec<SocketPeer> {
+        if let Some(successor) = self.successor() {
+            return Vec::from([successor]);
+        }
+        let first = self.rounds * ASKED % self.replicas.len().max(1);
+        let members = self.replicas.keys().copied().cycle().skip(first);
+        members.take(ASKED.min(self.replicas.len())).collect()
+    }
+}
+
+impl Succession {
+    pub(super) fn begin(&mut self, view: &NodeView, map: &Machine) {
+        // A replica of an earlier release cannot be asked, but no writer skips it either.
+        let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
+        let has_map = map.is_complete() && !map.replica().is_blank();
+        if has_map && view.list().is_some() && !view.neighbors().any(is_earlier) {
+            let members = view.neighbors().filter(|id| answers_polls(view, *id));
+            let replicas = members.map(|id| (id, None)).collect();
+            self.survey =
+                Some(Survey { replicas, rounds: 0, next_round: view.now, progressed_at: view.now });
+            self.end_by(view.now + LONGEST);
+        }
+    }
+
+    /// Sets the deadline, unless there is an earlier one.
+    pub(super) fn end_by(&mut self, deadline: Duration) {
+        self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
+    }
+
+    /// Ends the survey, and returns the members that remain without a complete replica to copy.
+    pub(super) fn end(&mut self) -> Vec<SocketPeer> {
+        let dependents = self.dependents();
+        self.survey = None;
+        dependents
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.survey.as_ref().map(|it| it.next_round)
+    }
+
+    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>, map: &Machine) {
+        let Some(survey) = self.survey.as_mut().filter(|it| it.next_round <= cx.now) else {
+            return;
+        };
+        let next = map.next_dot();
+        let watermark = Watermark { writer: next.writer, due: 0, written: next.counter };
+        cx.send(
+            &survey.asked(),
+            Frame::Extension(Extension::MapPoll { watermark, is_survey: true }),
+        );
+        survey.rounds += 1;
+        survey.next_round = cx.now + cx.view.config.gossip_interval / 2;
+    }
+
+    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer) {
+        let Some(survey) = &mut self.survey else { return };
+        if id != view.id() && view.is_live(id) && answers_polls(view, id) {
+            survey.replicas.entry(id).or_default();
+        } else {
+            survey.replicas.remove(&id);
+        }
+    }
+
+    pub(super) fn on_report(&mut self, from: SocketPeer, replica: ReplicaState) {
+        if let Some(survey) = &mut self.survey {
+            survey.replicas.entry(from).and_modify(|it| *it = Some(replica));
+        }
+    }
+
+    pub(super) fn on_fetch(&mut self, now: Duration) {
+        self.survey.iter_mut().for_each(|it| it.progressed_at = now);
+    }
+
+    /// Whether the node may leave.
+    pub(super) fn is_settled(&self) -> bool {
+        let Some(survey) = self.survey.as_ref().filter(|it| it.successor().is_none()) else {
+            return true;
+        };
+        let has_answers = survey.rounds > ROUNDS || survey.members_with(None).next().is_none();
+        has_answers && self.dependents().is_empty()
+    }
+
+    /// The members for which the node stays even beyond the timeout of its flush.
+    pub(super) fn awaited(&self, now: Duration) -> Vec<SocketPeer> {
+        let is_progressing =
+            self.survey.as_ref().is_some_and(|it| now < it.progressed_at + TIMEOUT);
+        if is_progressing && Some(now) < self.deadline { self.dependents() } else { Vec::new() }
+    }
+
+    /// The members that are catching up, unless another member has a complete replica.
+    fn dependents(&self) -> Vec<SocketPeer> {
+        let unsettled = self.survey.iter().filter(|it| it.successor().is_none());
+        unsettled.flat_map(|it| it.members_with(Some(ReplicaState::CatchingUp))).collect()
+    }
+}
