@@ -12,6 +12,7 @@ pub mod load;
 mod machines;
 mod relay;
 mod station;
+pub mod steady;
 pub mod testbed;
 pub mod workloads;
 

@@ -49,6 +49,8 @@ pub struct Impairment {
     pub loss: f64,
     /// The link through which the node receives.
     pub downlink: Option<Bottleneck>,
+    /// The link through which the node sends, instead of the network's uplink.
+    pub uplink: Option<Bottleneck>,
 }
 
 /// A link that drops what does not fit into its queue.
@@ -473,7 +475,7 @@ impl Testbed {
         self.record.datagrams += 1;
         self.record.bytes += size as u64;
         let mut leaves = self.now;
-        if let Some(link) = uplink {
+        if let Some(link) = self.nodes[from].impairment.uplink.or(uplink) {
             *self.record.links.entry((from, to)).or_default() += size as u64;
             leaves = link.pass(&mut self.nodes[from].uplink_idle_at, leaves, size)?;
         }

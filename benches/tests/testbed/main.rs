@@ -11,4 +11,6 @@ mod load;
 mod map;
 mod origins;
 mod paths;
+mod replicas;
 mod services;
+mod steady;

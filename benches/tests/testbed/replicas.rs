@@ -1,0 +1,128 @@
+//! A replica that its writer has left behind knows so, and causes no loss of writes.
+
+use std::time::Duration;
+
+use rumormill_benches::load::zoned;
+use rumormill_benches::steady::Fault;
+use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
+use rumormill_benches::workloads::{LOCAL, local, message};
+use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::{Config, Stale, Warning};
+
+const SECOND: Duration = Duration::from_secs(1);
+const KEYS: u64 = 300;
+const LENGTH: usize = 10_000;
+
+/// The node on a slow link. It is also the seed of all other nodes.
+const SLOW: usize = 0;
+const WRITER: usize = 1;
+
+/// Slows down one node, and offers 3 MB to the writer within six seconds.
+fn write_beside_slow(mut testbed: Testbed) -> Testbed {
+    let is_fresh = |it: &Testbed| (0..3).all(|node| it.endpoint(node).map_freshness().is_ok());
+    assert!(testbed.run_until(30 * SECOND, is_fresh));
+    testbed.impair(SLOW, Fault::Slow.impairment());
+    for key in 0..KEYS {
+        testbed.write(WRITER, [Write::put(key.to_string(), message(LENGTH))]);
+        testbed.run_for(SECOND / 50);
+    }
+    testbed
+}
+
+fn keys(testbed: &Testbed, node: usize) -> u64 {
+    testbed.endpoint(node).map_status().keys
+}
+
+fn drain(testbed: &mut Testbed, node: usize) {
+    testbed.call(node, |it, now| it.drain_and_leave(now, 2 * SECOND));
+}
+
+fn await_freshness(testbed: &mut Testbed) {
+    assert!(testbed.run_until(200 * SECOND, |it| it.endpoint(SLOW).map_freshness().is_ok()));
+}
+
+#[test]
+fn a_replica_is_stale_until_it_has_caught_up_even_if_its_writer_crashes() {
+    for crashes in [false, true] {
+        let mut testbed = write_beside_slow(local(4, 1));
+        assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
+        assert_eq!(testbed.endpoint(2).map_freshness(), Ok(()));
+        if crashes {
+            testbed.crash(WRITER);
+        }
+        await_freshness(&mut testbed);
+        assert_eq!(keys(&testbed, SLOW), KEYS);
+    }
+}
+
+#[test]
+fn a_rolling_restart_without_disks_loses_nothing_beside_a_lagging_replica() {
+    let mut testbed = write_beside_slow(local(3, 1));
+    for (old, new) in [(1, 3), (2, 4)] {
+        drain(&mut testbed, old);
+        assert!(testbed.run_until(5 * SECOND, |it| !it.is_running(old)));
+        testbed.start(&Config::default());
+        assert!(testbed.run_until(20 * SECOND, |it| it.endpoint(new).is_map_synchronized()));
+        assert_eq!(keys(&testbed, new), KEYS);
+    }
+    assert!(keys(&testbed, SLOW) < KEYS);
+}
+
+#[test]
+fn the_last_complete_replica_stays_until_another_has_caught_up() {
+    for pause in [Duration::ZERO, 5 * SECOND] {
+        let mut testbed = write_beside_slow(local(3, 1));
+        drain(&mut testbed, WRITER);
+        testbed.run_for(pause);
+        drain(&mut testbed, 2);
+        testbed.run_for(10 * SECOND);
+        assert_eq!(testbed.endpoint(2).catching_up().len(), 1);
+        assert!(testbed.run_until(200 * SECOND, |it| !it.is_running(1) && !it.is_running(2)));
+        assert_eq!(keys(&testbed, SLOW), KEYS);
+        assert_eq!(testbed.endpoint(2).unflushed(), None);
+    }
+}
+
+#[test]
+fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
+    let mut testbed = write_beside_slow(local(3, 1));
+    testbed.leave(WRITER);
+    testbed.leave(2);
+    assert!(testbed.run_until(6 * SECOND, |it| !it.is_running(2)));
+    let unflushed = testbed.endpoint(2).unflushed().unwrap_or_default();
+    assert!(unflushed.replicas.iter().map(|it| it.id()).eq([testbed.endpoint(SLOW).id()]));
+    await_freshness(&mut testbed);
+    assert!(keys(&testbed, SLOW) < KEYS);
+}
+
+#[test]
+fn a_writer_waits_for_a_member_that_cannot_learn_of_its_lag_and_names_it() {
+    let mut configs = vec![Config::default(); 4];
+    // This long name leaves no space in the node's profile to announce its capabilities.
+    configs[SLOW].name = "x".repeat(180);
+    let testbed = write_beside_slow(Testbed::of(configs, LOCAL, 1));
+    let slow = testbed.endpoint(SLOW).id();
+    assert!((KEYS - keys(&testbed, SLOW)) as usize * LENGTH < 2_200_000);
+    assert_eq!(testbed.endpoint(WRITER).metrics().held_back_by, [slow].into());
+    let names_it = |it: &Warning| matches!(it, Warning::SlowReplica(member) if member.id() == slow);
+    assert!(testbed.record.warnings.iter().any(names_it));
+}
+
+#[test]
+fn a_zone_that_was_left_behind_fetches_few_copies_from_other_zones() {
+    let mut testbed = Testbed::of((0..15).map(zoned), LOCAL, 1);
+    let link = |rate| Some(Bottleneck { rate, queue: SECOND / 20 });
+    let is_remote = |node: usize| zoned(node).zone == zoned(SLOW).zone;
+    testbed.run_for(10 * SECOND);
+    testbed.network.uplink = link(1e9);
+    for node in (0..15).filter(|it| is_remote(*it)) {
+        testbed.impair(node, Impairment { downlink: link(10e6), ..Impairment::default() });
+    }
+    testbed.write(WRITER, (0..800).map(|key| Write::put(key.to_string(), message(LENGTH))));
+    assert!(keys(&testbed, SLOW) < 400);
+    assert!(testbed.run_until(60 * SECOND, Testbed::has_converged));
+    let entering =
+        testbed.record.links.iter().filter(|((from, to), _)| !is_remote(*from) && is_remote(*to));
+    let copies = entering.map(|(_, bytes)| *bytes as f64).sum::<f64>() / (800 * LENGTH) as f64;
+    assert!(copies < 3.0, "{copies} copies for five members");
+}
