@@ -122,6 +122,30 @@ async fn the_crash_of_a_minority_marks_nothing() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_map_is_fresh_after_a_short_outage_only_once_it_has_caught_up() -> Result {
+    for (minority, size) in [(1, 5), (2, 5), (2, 4)] {
+        let mut noticed = 0;
+        for seconds in 6..14 {
+            let network = MemoryNetwork::new(seconds);
+            let nodes = registry(&network, size).await?;
+            let (few, most) = nodes.split_at(minority);
+            network.partition(few.iter().map(Cluster::address), most.iter().map(Cluster::address));
+            most[0].map().put("missed", "").await?;
+            sleep(Duration::from_secs(seconds)).await;
+            let map = few[0].map();
+            let was_stale = map.freshness().is_err();
+            noticed += u32::from(was_stale);
+            network.heal();
+            until(|| map.freshness().is_ok()).await;
+            assert!(!was_stale || map.get("missed").is_some(), "{minority} of {size}, {seconds} s");
+            until(|| nodes.iter().all(|it| it.map().freshness().is_ok())).await;
+        }
+        assert!(noticed > 0, "{minority} of {size}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_survivor_of_two_is_stale_until_it_forgets_the_other() -> Result {
     let nodes = registry(&MemoryNetwork::new(1), 2).await?;
     let survivor = &nodes[0];

@@ -310,7 +310,11 @@ impl Endpoint {
 
     pub(super) fn continue_roll_call(&mut self) {
         self.roll_call.on_timeout(&self.view, &mut self.transport);
-        self.lifecycle.connectivity.outage.is_outnumbered = self.roll_call.is_outnumbered();
+        let outage = &mut self.lifecycle.connectivity.outage;
+        if outage.is_outnumbered != self.roll_call.is_outnumbered() {
+            outage.is_outnumbered = self.roll_call.is_outnumbered();
+            self.services.map.detect_outage(self.lifecycle.with_view(&self.view));
+        }
         while let Some((member, verdict)) = self.roll_call.poll_verdict(&self.view) {
             self.pass_message(member, verdict);
         }

@@ -31,7 +31,8 @@ pub enum Stale {
     #[error("too few members answer the node, which may be cut off")]
     Unanswered,
     /// The node reaches a majority again, and briefly waits for the other members that it has lost.
-    #[error("the node was cut off, and has not found all members again yet")]
+    /// The map also waits until it has been compared with one of these members.
+    #[error("the node was cut off, and has not caught up with the other members yet")]
     Recovering,
     /// The first synchronisation of the map is not complete.
     #[error("the node has not synchronised its map yet")]

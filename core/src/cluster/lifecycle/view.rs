@@ -127,7 +127,7 @@ impl LifecycleView<'_> {
         self.view.config.expected_size.or_else(|| self.machine.joining.seed()?.expected_size)
     }
 
-    pub(super) fn has_resumed(self) -> bool {
+    pub(crate) fn has_resumed(self) -> bool {
         let Self { view, machine, .. } = self;
         let has_just_resumed = view.pause.is_some() && view.list().is_some() && !view.is_alone();
         has_just_resumed || machine.is_refreshing(view.neighborhood())

@@ -34,6 +34,7 @@ mod owners;
 mod pacing;
 mod polling;
 mod reading;
+mod recovery;
 mod returning;
 mod routing;
 mod sending;
@@ -62,6 +63,7 @@ use self::owners::Owners;
 use self::pacing::Pacing;
 use self::polling::Polling;
 use self::reading::Reader;
+use self::recovery::Recovery;
 use self::returning::CatchUp;
 use self::routing::Routing;
 use self::sending::send;
@@ -91,6 +93,7 @@ pub(crate) struct MapService {
     pub(super) protocol: ServiceMachine<Machine>,
     pub(super) first_sync: FirstSync,
     catch_up: CatchUp,
+    recovery: Recovery,
     routing: Routing,
     pacing: Pacing,
     polling: Polling,
@@ -129,6 +132,7 @@ impl MapService {
             protocol: ServiceMachine::new(Map::new(config.map(), writer, replica), send, seed),
             first_sync: FirstSync::new(config, seed.rotate_left(4)),
             catch_up: CatchUp::default(),
+            recovery: Recovery::default(),
             routing: Routing::new(seed.rotate_left(12)),
             pacing: Pacing::default(),
             polling: Polling::default(),
@@ -230,9 +234,15 @@ impl MapService {
             Err(Stale::MapOutdated)
         } else if self.machine().is_lagging() {
             Err(Stale::MapLagging)
+        } else if self.recovery.is_pending(lifecycle.view) {
+            lifecycle.check_outage().and(Err(Stale::Recovering))
         } else {
             lifecycle.check_outage()
         }
+    }
+
+    pub(crate) fn detect_outage(&mut self, lifecycle: LifecycleView<'_>) {
+        self.recovery.detect(lifecycle, self.machine().source().is_some());
     }
 
     /// Passes the result of `freshness` to the watches that report it.
@@ -476,7 +486,7 @@ impl MapService {
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
                 }
                 Notice::Compared { with, result } => {
-                    self.on_compared(cx.view, with, result);
+                    self.on_compared(cx.lifecycle, with, result);
                     has_compared = true;
                 }
                 // This cannot happen, since each write is checked beforehand.
@@ -518,13 +528,15 @@ impl MapService {
         }
     }
 
-    fn on_compared(&mut self, view: &NodeView, peer: SocketPeer, result: Comparison) {
+    fn on_compared(&mut self, lifecycle: LifecycleView<'_>, peer: SocketPeer, result: Comparison) {
+        let view = lifecycle.view;
         if result == Comparison::Incomplete {
             self.incomplete_repairs += 1;
         } else {
             self.repairs += u64::from(result == Comparison::Repaired);
             self.compared = Some(view.now);
             self.catch_up.on_agreed(peer);
+            self.recovery.on_agreed(lifecycle, peer);
             self.first_sync.request(view, synchronization::Request::Agreed(peer));
         }
     }
@@ -590,6 +602,9 @@ impl Service for MapService {
             self.watches.on_change(key, !is_live, is_live);
             has_hidden |= !is_live;
         }
+        if cx.view.get(id).is_some_and(|it| it.cause.is_some()) {
+            self.detect_outage(cx.lifecycle);
+        }
         // Watches see the hidden entries as deletes. The owner may only seem to have failed because
         // this node is cut off. In that case, the watches must report the replica as stale before
         // they report the deletes.
@@ -619,8 +634,9 @@ impl Service for MapService {
         self.restore_ephemeral(cx);
         self.clocks.review(cx);
         self.pacing.warn_of_slow_replicas(cx);
+        let returned = self.recovery.review(cx.lifecycle, self.machine().source().is_some());
         if self.machine().is_synchronized()
-            && let Some(source) = self.catch_up.review(cx.lifecycle)
+            && let Some(source) = self.catch_up.review(cx.lifecycle).or(returned)
         {
             // A replica is *blank* if it has never seen a write. If this replica and the replica of
             // `source` are both blank, `source` ignores an ordinary digest. This node would then
