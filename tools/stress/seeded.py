@@ -55,6 +55,9 @@ BUGS = {
     "a-lone-node-vouches": Bug(
         "cluster/lifecycle/freshness.rs", "self.check_contact()", "Ok::<(), Stale>(())"
     ),
+    "a-map-is-fresh-before-it-has-caught-up": Bug(
+        "cluster/services/map/recovery.rs", "replicas(view).next().is_some()", "false"
+    ),
     "a-recovered-node-stays-stale": Bug(
         "cluster/lifecycle/readiness.rs", "self.outage.is_unanswered = false", "()"
     ),

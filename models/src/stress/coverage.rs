@@ -50,6 +50,7 @@ counters! {
     Deadlock: "sends refused as a deadlock",
     Failed: "members declared failed",
     MassCrash: "lists judged after most members had crashed",
+    FreshAgain: "maps checked on turning fresh after an outage",
     MarkedStale: "answers of cut-off nodes checked",
     Recovered: "members recovered",
     Separation: "long separations reported",

@@ -14,6 +14,7 @@ mod hosted;
 mod isolation;
 mod map;
 mod mtu;
+mod outages;
 mod overlay;
 mod placement;
 mod scripts;
@@ -86,6 +87,11 @@ impl Scenario {
         }
         if seed % 20 == 15 {
             draw.scale();
+            return draw.scenario;
+        }
+        // One seed in 50 tests short outages instead of a general scenario.
+        if seed % 50 == 48 {
+            draw.short_outages();
             return draw.scenario;
         }
         let is_overlay = seed % 10 == 3;

@@ -12,6 +12,7 @@
 //! An oracle that needs no record is a module of plain functions.
 
 pub(crate) mod broadcast;
+mod catching_up;
 mod confirmation;
 pub(crate) mod convergence;
 pub(crate) mod freshness;
@@ -29,6 +30,7 @@ pub(crate) mod searches;
 pub(crate) mod topics;
 
 use self::broadcast::BroadcastOracle;
+use self::catching_up::CatchUpOracle;
 use self::freshness::FreshnessOracle;
 use self::map::MapOracle;
 use self::membership::MembershipOracle;
@@ -46,6 +48,7 @@ use super::sim::process::State;
 #[derive(Default)]
 pub(crate) struct Oracles {
     pub(crate) broadcast: BroadcastOracle,
+    pub(crate) catch_up: CatchUpOracle,
     pub(crate) freshness: FreshnessOracle,
     pub(crate) map: MapOracle,
     pub(crate) membership: MembershipOracle,

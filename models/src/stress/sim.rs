@@ -129,6 +129,7 @@ impl<'a> ClusterSim<'a> {
     fn run_until(&mut self, end: Duration) -> Verdict {
         while let Some((time, due)) = self.cluster.next_due(end) {
             self.cluster.now = time;
+            self.oracles.catch_up.on_time(&self.cluster, &self.oracles.map);
             match due {
                 Due::Wake(pid) if self.cluster.processes[pid].wakes_at == self.cluster.now => {
                     self.cluster.processes[pid].wakes_at = Duration::MAX;
@@ -226,6 +227,7 @@ impl<'a> ClusterSim<'a> {
         workload::broadcast::send(cluster, &mut oracles.broadcast, pid)?;
         workload::load::turn(cluster, oracles, pid)?;
         workload::map::turn(cluster, &mut oracles.map, pid)?;
+        oracles.catch_up.check(cluster, &oracles.map, pid)?;
         workload::topics::turn(cluster, &mut oracles.topics, pid)?;
         workload::queries::turn(cluster, &mut oracles.queries, pid)?;
         if let Some(monitor) = monitor {

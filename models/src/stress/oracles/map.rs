@@ -67,6 +67,17 @@ impl MapOracle {
         &self.replicas[pid].shown
     }
 
+    /// Whether a process has this write, or a later one of the same key.
+    pub(super) fn has(&self, pid: Pid, version: Version) -> bool {
+        self.history.is_covered(version, self.shown(pid))
+    }
+
+    /// The values that one of these processes shows, and that all of them [have](Self::has).
+    pub(super) fn writes_of_all(&self, pids: &Pids) -> Vec<Version> {
+        let values = pids.iter().take(1).flat_map(|pid| self.shown(*pid).values.values().copied());
+        values.filter(|version| pids.iter().all(|pid| self.has(*pid, *version))).collect()
+    }
+
     pub(crate) fn next_version(&self) -> Version {
         self.history.writes.len()
     }

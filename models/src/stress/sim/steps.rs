@@ -22,6 +22,8 @@ impl ClusterSim<'_> {
     pub(super) fn take_step(&mut self, Step { node, action, .. }: &Step) -> Verdict {
         let Self { cluster, oracles, .. } = self;
         let (now, node) = (cluster.now, *node);
+        oracles.catch_up.on_time(cluster, &oracles.map);
+        oracles.catch_up.on_step(cluster, node, action);
         match (action, cluster.running(node)) {
             (Action::Start { moves }, _) => self.start_node(node, *moves)?,
             (Action::Client { is_behind_nat, burst }, _) => {
