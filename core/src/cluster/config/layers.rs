@@ -52,11 +52,11 @@ impl Preset {
     }
 }
 
-/// These methods expose the protocol stack and its settings, for simulations, benchmarks and stacks
-/// of your own. A tick is a millisecond.
 /// The most broadcast data of one origin that is in flight on a long path, in bytes.
 const LONG_PATH_CREDIT: usize = 2 << 20;
 
+/// These methods expose the protocol stack and its settings, for simulations, benchmarks and stacks
+/// of your own. A tick is a millisecond.
 impl Config {
     /// Builds the state machine of a node that joins through `seeds`. To join a running cluster,
     /// give its driver this [`label`](Self::label), too.
