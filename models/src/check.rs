@@ -2,17 +2,23 @@
 //! [hosts](rumormill_core::cluster::hosting) it. Start with [`ClusterCheck`].
 
 mod bounded;
+mod browse;
 pub(crate) mod calls;
+mod exact;
 mod exhaustive;
 mod histories;
 mod liveness;
 mod model;
+mod page;
 mod report;
+mod rounds;
 mod sample;
+mod simulate;
 pub(crate) mod start;
 #[cfg(feature = "stress")]
 mod stress;
 mod summary;
+mod timings;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -22,23 +28,38 @@ use std::time::Duration;
 use rumormill_core::unstable::hosting::Codec;
 use rumormill_core::{Durable, Peer, Protocol};
 
+pub use exact::Probabilities;
 pub use report::{CheckError, Counterexample};
 pub use summary::Summary;
+pub use timings::Timings;
+
+/// Items that only the command needs. They may change in any release.
+#[doc(hidden)]
+pub mod unstable {
+    pub use super::page::{DIAGRAM_LEGEND, STYLE};
+}
 
 use crate::explore::{Limits, PropertyKind};
 use crate::property::title;
 use crate::world::hosted::Hosting;
 use crate::{ClusterProperty, ClusterState};
 use calls::{Calls, LINEARIZABLE};
+use rounds::Rounds;
 use start::Start;
 use summary::Covered;
 
 /// A protocol with its requests, its properties and the faults that it must survive.
 ///
-/// [`explore`](Self::explore) checks every state of a few nodes, and [`sample`](Self::sample) takes
-/// random walks through the same model. `stress`, which needs the feature of that name, checks
-/// random runs of real nodes on a simulated network. To use all three, create the check in a
-/// function that is generic over the peer type.
+/// | method | what it does | peer type |
+/// |---|---|---|
+/// | [`explore`](Self::explore) | checks every state of a few nodes | `ModelPeer` |
+/// | [`sample`](Self::sample) | takes random walks through the same model | `ModelPeer` |
+/// | [`browse`](Self::browse) | shows that model in a browser | `ModelPeer` |
+/// | [`exact`](Self::exact) | computes how many rounds a predicate takes to hold | `ModelPeer` |
+/// | [`simulate`](Self::simulate) | measures these rounds among thousands of nodes | `u32` |
+/// | `stress`, with that feature | checks real nodes on a simulated network | `SocketPeer` |
+///
+/// To use them all, create the check in a function that is generic over the peer type.
 ///
 /// ```
 /// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
@@ -80,6 +101,7 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     bounds: Vec<Bound<X>>,
     calls: Calls<P, X>,
     hosting: Hosting,
+    rounds: Rounds,
     limits: Limits,
     cross_check: bool,
     #[cfg(feature = "stress")]
@@ -99,11 +121,18 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Creates a check of three nodes that each start with a copy of the protocol. The default
     /// faults are a cold start, false suspicions, unlimited loss, one duplicate and one restart.
     pub fn new(protocol: X) -> Self {
-        Self::from_fn(move |_| protocol.clone())
+        Self::from_index(move |_| protocol.clone())
     }
 
     /// Like [`new`](Self::new), for nodes with settings of their own: the function gets a node's number, from 0.
     pub fn from_fn(initial: impl Fn(u8) -> X + Send + Sync + 'static) -> Self {
+        let mut check = Self::from_index(move |node| initial(node as u8));
+        check.start.last_node = u8::MAX.into();
+        check
+    }
+
+    /// Like [`from_fn`](Self::from_fn), for a [simulation](Self::simulate) of more than 256 nodes.
+    pub fn from_index(initial: impl Fn(u32) -> X + Send + Sync + 'static) -> Self {
         Self {
             start: Start::new(initial),
             requests: Vec::new(),
@@ -124,6 +153,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 calls: 0,
                 lazy_views: false,
             },
+            rounds: Rounds::default(),
             limits: Limits::default(),
             cross_check: false,
             #[cfg(feature = "stress")]
@@ -230,7 +260,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// The number of nodes: 2 to 5 for `explore`, and up to 100 for `stress`.
+    /// The number of nodes: 2 to 5 for `explore`, up to 6 for `exact`, and up to 100 for `stress`.
     pub fn nodes(mut self, nodes: u8) -> Self {
         self.hosting.nodes = nodes;
         self

@@ -75,6 +75,7 @@ pub use sequential::Sequential;
 pub use shard::{NotAShard, Shard};
 pub use streams::Streams;
 pub use summary::{CheckedSummary, Summary};
+pub(crate) use sweep::in_parallel;
 pub use sweep::{Progress, Sweep};
 pub use tally::{NotATally, Tally};
 pub use tours::Tours;

@@ -1,4 +1,4 @@
-//! Escapes text for the SVG output of plots and sequence diagrams.
+//! Escapes text for SVG and HTML.
 
 /// The text with the special characters of XML escaped. Characters that XML cannot contain, such as most
 /// control characters, are replaced.

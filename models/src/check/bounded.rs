@@ -254,7 +254,7 @@ fn last_state<'a>(
     Ok(explored.graph.state(*last.ok_or(ExecutionError::Empty)?))
 }
 
-fn violation<X: Protocol<ModelPeer>>(
+pub(super) fn violation<X: Protocol<ModelPeer>>(
     world: &HostedWorld<X>,
     explored: &Exploration,
     verdict: &Verdict,
@@ -262,7 +262,12 @@ fn violation<X: Protocol<ModelPeer>>(
 ) -> Result<CheckError, ExecutionError> {
     let rendered = explored.render(world.engine(), verdict, &trace_title(verdict.property))?;
     let report = explored.report(world, verdict)?;
-    let run = Counterexample::new(verdict.property, report, rendered.ok_or(ExecutionError::Empty)?);
+    let run = Counterexample::new(
+        verdict.property,
+        report,
+        world.size(),
+        rendered.ok_or(ExecutionError::Empty)?,
+    );
     let misbehavior = world.look(last_state(explored, verdict)?, misbehavior);
     Ok(Counterexample { misbehavior, ..run }.into_error())
 }

@@ -157,6 +157,6 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let listing = world.engine().listing_through(&states, back_to, evidence)?;
         let report = Report::of_violation(property.title(), listing);
         let rendered = world.engine().render(&states, back_to, &trace_title(property.name))?;
-        Ok(Counterexample::new(property.name, report, rendered).into_error())
+        Ok(Counterexample::new(property.name, report, world.size(), rendered).into_error())
     }
 }

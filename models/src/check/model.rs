@@ -31,12 +31,14 @@ pub(super) type HostedState<'a, X> = Snapshot<'a, HostedNode<X>, Caller<X>>;
 /// The number of properties that an exploration adds to the user's own.
 const BUILT_IN: usize = 5;
 /// The indices of built-in properties.
-const IS_LINEARIZABLE: usize = 1;
+pub(super) const IS_LINEARIZABLE: usize = 1;
 const MAKES_REQUESTS: usize = 2;
 const ANSWERS_CALLS: usize = 3;
 /// The index of the user's first property.
 pub(super) const FIRST_OWN: usize = 4;
 
+/// The name of the built-in invariant against panics and forbidden operations.
+pub(super) const KEEPS_RULES: &str = "the protocol keeps the rules of hosting";
 /// The name under which the panic of a predicate is reported.
 pub(super) const NO_PANIC: &str = "no predicate panics";
 
@@ -52,8 +54,12 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     /// Validates the check against the limits of the model, and returns the model's settings.
     pub(super) fn model_settings(&self) -> Result<Hosting, CheckError> {
+        self.settings_for(MAX_NODES)
+    }
+
+    pub(super) fn settings_for(&self, max_nodes: u8) -> Result<Hosting, CheckError> {
         let Hosting { in_flight, duplicates, restarts, .. } = self.hosting;
-        self.validate(MAX_NODES)?;
+        self.validate(max_nodes)?;
         in_flight.map_or(Ok(()), |it| within("`in_flight`", it, 1..=u8::MAX.into()))?;
         within("`duplicates`", duplicates, 0..=MAX_BUDGET)?;
         within("`restarts`", restarts, 0..=MAX_RESTARTS)?;
@@ -93,9 +99,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let (requests, calls) = (self.requests.len() as u32, self.calls.operations.len());
         let histories = self.calls.specification.is_some().then(|| Histories::new(&self.calls));
         let built_in: [HostedProperty<X>; FIRST_OWN] = [
-            Property::new("the protocol keeps the rules of hosting", Always, |at| {
-                misbehavior(at).is_none()
-            }),
+            Property::new(KEEPS_RULES, Always, |at| misbehavior(at).is_none()),
             Property::new(LINEARIZABLE, Always, move |at| {
                 histories.as_ref().is_none_or(|it| it.verdict(history(at)).is_ok())
             }),
@@ -163,8 +167,12 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let listing = world.engine().listing_through(&states, None, Evidence::Counterexample)?;
         let report = Report::of_violation(title(property, Always, false), listing);
         let rendered = world.engine().render(&states, None, &trace_title(property))?;
-        Ok(Counterexample { misbehavior, seed, ..Counterexample::new(property, report, rendered) }
-            .into_error())
+        Ok(Counterexample {
+            misbehavior,
+            seed,
+            ..Counterexample::new(property, report, world.size(), rendered)
+        }
+        .into_error())
     }
 
     /// Whether the linearizability tester has given up on the history of a state.
@@ -198,7 +206,7 @@ fn running<'a, X: Protocol<ModelPeer>>(
 }
 
 /// The state as the user's predicates see it.
-fn cluster<'a, X: Protocol<ModelPeer>>(
+pub(super) fn cluster<'a, X: Protocol<ModelPeer>>(
     at: &'a HostedState<'_, X>,
 ) -> ClusterState<'a, ModelPeer, X> {
     let request =

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::fmt;
 
+use crate::diagram::draw_svg;
 use crate::explore::{ExploreError, Report};
 use crate::linearizability::HistoryError;
 use crate::random::count;
@@ -19,11 +20,18 @@ pub struct Counterexample {
     /// The seed of the random walk that found this run; `None` if `explore` found it.
     pub(super) seed: Option<u64>,
     pub(super) trace: Vec<u8>,
+    pub(super) diagram: String,
 }
 
 impl Counterexample {
-    pub(super) fn new(property: &'static str, report: Report, run: RenderedExecution) -> Self {
-        Self { property, report, misbehavior: None, seed: None, trace: run.trace }
+    pub(super) fn new(
+        property: &'static str,
+        report: Report,
+        nodes: u8,
+        run: RenderedExecution,
+    ) -> Self {
+        let diagram = draw_svg(nodes.into(), run.steps());
+        Self { property, report, misbehavior: None, seed: None, trace: run.trace, diagram }
     }
 
     pub(super) fn into_error(self) -> CheckError {
@@ -35,15 +43,25 @@ impl Counterexample {
     pub fn trace(&self) -> &[u8] {
         &self.trace
     }
+
+    /// The run as a [sequence diagram](crate::diagram::sequence_diagram), in SVG.
+    /// [`CheckError::html`] gives a whole page.
+    #[must_use]
+    pub fn diagram(&self) -> &str {
+        &self.diagram
+    }
+
+    /// The lines that follow the report.
+    pub(super) fn notes(&self) -> impl Iterator<Item = String> {
+        let repeat = |seed| format!("note: `sample({seed}..{})` repeats this run", seed + 1);
+        self.seed.map(repeat).into_iter().chain(self.misbehavior.clone())
+    }
 }
 
 impl fmt::Display for Counterexample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.report.fmt(f)?;
-        if let Some(seed) = self.seed {
-            write!(f, "\n  note: `sample({seed}..{})` repeats this run", seed + 1)?;
-        }
-        self.misbehavior.iter().try_for_each(|misbehavior| write!(f, "\n  {misbehavior}"))
+        self.notes().try_for_each(|note| write!(f, "\n  {note}"))
     }
 }
 
@@ -145,8 +163,8 @@ pub enum CheckError {
          check it with `stress`, or with `explore` and no `bound`"
     )]
     UndecidableLiveness(&'static str),
-    /// The range of seeds for `sample` is empty.
-    #[error("`sample` needs at least one seed; pass a range such as `0..1000`")]
+    /// The range of seeds for `sample` or `simulate` is empty.
+    #[error("at least one seed is needed; pass a range such as `0..1000`")]
     NoSeeds,
     /// The search could neither prove nor refute a liveness property.
     #[error(
@@ -167,6 +185,33 @@ pub enum CheckError {
          check it without `loss(false)` and `in_flight`"
     )]
     NeedsLossyNetwork(&'static str),
+    /// `exact` or `simulate` was given a name that no property has.
+    #[error(
+        "no property is named `{0}`; state its predicate with `sometimes` or `eventually_always`"
+    )]
+    UnknownProperty(String),
+    /// `exact` and `simulate` make all requests at the start, but `has_room` refuses the request
+    /// with this index.
+    #[error(
+        "`has_room` refuses request {0}, counted from 0; `exact` and `simulate` make all requests \
+         before the first round, so remove that request"
+    )]
+    NoRoomAtStart(usize),
+    /// A round of `exact` or `simulate` has too many messages, or too many possible outcomes.
+    #[error(
+        "a round in lockstep has too many messages or outcomes; use fewer nodes, or, if the nodes \
+         answer each other for ever, `simulate` with `unsynchronised` clocks"
+    )]
+    RoundTooLarge,
+    /// `simulate` was given more nodes than [`from_fn`](super::ClusterCheck::from_fn) can number.
+    #[error("`from_fn` can number only 256 nodes; create the check with `from_index`")]
+    TooManyNodes,
+    /// The protocol or a predicate has panicked in `exact` or `simulate`. The text has the message.
+    #[error("the protocol or its predicate has panicked: {0}")]
+    Panicked(String),
+    /// The explorer cannot listen on its port.
+    #[error("cannot serve the explorer: {0}; choose another port, or 0 for any free one")]
+    Serve(std::io::ErrorKind),
 }
 
 /// The kinds of the stated properties that a search was to decide.

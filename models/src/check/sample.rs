@@ -9,6 +9,7 @@ use super::summary::Covered;
 use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
 use crate::explore::ExploreError;
+use crate::progress::ProgressPrinter;
 use crate::world::hosted::{SafetyProperties, WalkCounts};
 
 /// Walks share a world, which caches their steps. To bound memory, the world is rebuilt once it has
@@ -29,7 +30,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - No walk makes all requests, or no walk answers all calls.
     /// - The range of seeds is empty.
     /// - The check has only liveness properties.
-    #[doc(alias("simulate", "random"))]
+    #[doc(alias = "random")]
     pub fn sample(&self, seeds: Range<u64>) -> Result<Summary, CheckError> {
         let hosting = self.model_settings()?;
         if seeds.is_empty() {
@@ -42,7 +43,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let mut world = self.world(hosting)?;
         let mut properties = SafetyProperties::new(self.world_properties());
         let mut counts = WalkCounts::default();
-        for seed in seeds {
+        let mut progress = ProgressPrinter::on_terminal();
+        for seed in seeds.clone() {
+            progress.print(&format_args!("{} of {} walks", counts.walks, seeds.end - seeds.start));
             if world.locals() > MAX_LOCALS {
                 world = self.world(hosting)?;
             }

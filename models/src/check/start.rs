@@ -7,15 +7,17 @@ use rumormill_core::unstable::hosting::Codec;
 #[derive(Clone)]
 pub(crate) struct Start<X> {
     /// Creates a node's initial state from the node's number.
-    pub(crate) initial: Arc<dyn Fn(u8) -> X + Send + Sync>,
+    pub(crate) initial: Arc<dyn Fn(u32) -> X + Send + Sync>,
+    /// The highest number that `initial` takes.
+    pub(super) last_node: u32,
     /// Stores and recovers the state. Present if the protocol is durable.
     pub(crate) codec: Option<Codec<X>>,
     pub(crate) disk_loss: bool,
 }
 
 impl<X> Start<X> {
-    pub(crate) fn new(initial: impl Fn(u8) -> X + Send + Sync + 'static) -> Self {
-        Self { initial: Arc::new(initial), codec: None, disk_loss: false }
+    pub(crate) fn new(initial: impl Fn(u32) -> X + Send + Sync + 'static) -> Self {
+        Self { initial: Arc::new(initial), last_node: u32::MAX, codec: None, disk_loss: false }
     }
 
     pub(crate) fn recovers(&self) -> bool {
@@ -29,7 +31,7 @@ impl<X> Start<X> {
     /// encoded and decoded, as on a real node. If this panics, the model reports a failure to
     /// recover.
     pub(super) fn state(&self, node: u8, last: Option<&X>) -> X {
-        let mut state = (self.initial)(node);
+        let mut state = (self.initial)(node.into());
         if let (Some(codec), Some(last), false) = (&self.codec, last, self.disk_loss) {
             codec.transfer(last, &mut state).expect("its state cannot be stored");
         }

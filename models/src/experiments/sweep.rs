@@ -144,7 +144,7 @@ fn lock(results: &Mutex<Results>) -> MutexGuard<'_, Results> {
 ///
 /// `report` is called on the current thread with each result as it arrives. If no result arrives
 /// within `PACE`, it is called with `None`.
-fn in_parallel<T: Send>(
+pub(crate) fn in_parallel<T: Send>(
     jobs: u64,
     threads: NonZeroUsize,
     work: impl Fn(u64) -> Option<T> + Sync,

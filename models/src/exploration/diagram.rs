@@ -42,6 +42,13 @@ pub fn sequence_diagram<X: Protocol<ModelPeer>>(
 }
 
 pub(crate) fn draw_svg(nodes: usize, steps: &[RenderedStep]) -> String {
+    // A node that restarts at a new address gets a lifeline of its own.
+    let addresses = steps.iter().filter_map(|step| match step {
+        RenderedStep::Acted(acted) => Some(acted.node.index() + 1),
+        RenderedStep::Lost(it) | RenderedStep::CrowdedOut(it) => Some(it.to.index() + 1),
+        _ => None,
+    });
+    let nodes = addresses.fold(nodes, usize::max);
     let numbers = column(nodes.saturating_sub(1)) + ASIDE;
     let mut diagram = Diagram { svg: String::new(), numbers, sent: vec![] };
     let bottom = TOP + (steps.len() + 1) * ROW;

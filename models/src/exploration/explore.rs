@@ -180,7 +180,7 @@ impl Exploration {
 
 /// Explores all reachable states of a world and checks the properties.
 ///
-/// If standard error is a terminal, progress is printed there, first after three seconds.
+/// If standard error is a terminal, progress is printed there, first after two seconds.
 /// [`explore_watched`] never prints.
 ///
 /// # Errors

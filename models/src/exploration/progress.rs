@@ -2,10 +2,12 @@
 
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// The time before the first line, and between two lines.
-const INTERVAL: Duration = Duration::from_secs(3);
+const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Prints rate-limited progress lines, if it has an output.
 pub(crate) struct ProgressPrinter<W> {
@@ -39,13 +41,27 @@ impl<W: Write> ProgressPrinter<W> {
     }
 }
 
+/// Does work that cannot report its own progress. Meanwhile, prints `activity` with the elapsed time.
+pub(crate) fn while_printing<T>(activity: &str, work: impl FnOnce() -> T) -> T {
+    let mut lines = ProgressPrinter::on_terminal();
+    thread::scope(|scope| {
+        let (_working, done) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while done.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                lines.print(&activity);
+            }
+        });
+        work()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn printed(out: Option<&mut Vec<u8>>) {
         let mut lines = ProgressPrinter::new(out);
-        for second in [0, 2, 3, 4, 5, 7, 9, 12] {
+        for second in [0, 1, 2, 3, 7, 8, 12] {
             lines.print_after(Duration::from_secs(second), &"some states");
         }
     }
@@ -55,7 +71,7 @@ mod tests {
         let mut out = Vec::new();
         printed(Some(&mut out));
         let text = String::from_utf8(out).expect("text");
-        assert_eq!(text, "3 s: some states\n7 s: some states\n12 s: some states\n");
+        assert_eq!(text, "2 s: some states\n7 s: some states\n12 s: some states\n");
     }
 
     #[test]

@@ -136,7 +136,12 @@ impl Model for ErasedModel {
     }
 
     fn format_step(&self, _: &Encoded, action: Step) -> Option<String> {
-        Some(self.space().show(&self.representative(&action.after)?.0))
+        let state = self.representative(&action.after)?;
+        // Stateright does not check liveness properties, so show the values of their predicates.
+        let liveness = self.claims().iter().enumerate().filter(|it| !it.1.notion.is_safety());
+        let values =
+            liveness.map(|(index, it)| format!("{}: {}\n", it.name, self.holds(index, &state)));
+        Some(values.chain([self.space().show(&state.0)]).collect())
     }
 
     fn as_svg(&self, path: Path<Encoded, Step>) -> Option<String> {

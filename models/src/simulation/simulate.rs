@@ -230,7 +230,7 @@ impl<X: Protocol<u32>> Simulation<X> {
     }
 
     /// Whether no event is left.
-    fn is_at_rest(&self) -> bool {
+    pub(crate) fn is_at_rest(&self) -> bool {
         let rests_in_lockstep = || self.is_quiet() && !self.group.has_armed_timers();
         self.driver.queue.is_empty() && (self.clock == Clock::Unsynchronised || rests_in_lockstep())
     }

@@ -8,8 +8,11 @@ mod convergence;
 mod delta;
 mod election;
 mod host;
+mod pages;
 mod paxos;
+mod push;
 mod random_protocols;
+mod rounds;
 mod scheduling;
 mod unbounded;
 

@@ -239,11 +239,15 @@ impl Engine {
 
     /// The whole state as multi-line text.
     pub(crate) fn show(&self, state: &[u8]) -> String {
-        let (state, steps) = (self.decoded(state), self.steps());
-        let mut text = String::new();
-        for &local in &state.locals {
-            text.push_str(&format!("{}\n", steps.machines.show(Value::Local(local))));
-        }
+        let state = self.decoded(state);
+        let nodes = match self.is_hosted() {
+            true => self.states(&state),
+            false => Vec::from_iter(
+                state.locals.iter().map(|&it| self.steps().machines.show(Value::Local(it))),
+            ),
+        };
+        let mut text: String = nodes.iter().map(|it| format!("{}\n", it.trim_start())).collect();
+        let steps = self.steps();
         for flight in state.flights.iter().chain(&state.torn) {
             let message = steps.machines.show(Value::Message(flight.message));
             let (to, from) = (flight.to, flight.sender());

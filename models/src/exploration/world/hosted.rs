@@ -35,6 +35,7 @@ mod calls;
 mod convergence;
 pub(crate) mod detector;
 mod environment;
+mod lockstep;
 mod moves;
 mod network;
 mod node;
@@ -109,17 +110,10 @@ impl Hosting {
             let host = HostedNode::new(me.0, start(me.0, None), view, self.lazy_views);
             Node::new(Neighborhood::new(me, 0), host)
         };
-        let request = |(index, (node, it))| {
-            let call = Call { index, after: 0, is_waiting: true, answer: None };
-            (
-                ModelPeer(node),
-                if self.is_call(index) { Input::Call(it, call) } else { Input::Request(it) },
-            )
-        };
         let scheduler = Scheduler::Asynchronous { in_flight: self.in_flight.unwrap_or(usize::MAX) };
         let setting = Setting {
             latecomers: peers().filter(|_| self.cold_start).collect(),
-            requests: (0..).zip(requests.to_vec()).map(request).collect(),
+            requests: self.inputs(requests),
             faults: Faults {
                 loss: if self.loss { Fault::Unlimited } else { Fault::Never },
                 duplication: Fault::AtMost(self.duplicates),
@@ -130,6 +124,20 @@ impl Hosting {
         };
         let recover = move |it: &HostedNode<X>| it.restarted(&start);
         World::builder(setting).hosted(self, HostedNode::access(), Box::new(recover)).build()
+    }
+
+    /// The user's requests, as inputs to their nodes.
+    fn inputs<X: Protocol<ModelPeer>>(
+        &self,
+        requests: &[(u8, X::Request)],
+    ) -> Vec<(ModelPeer, Input<X>)> {
+        let input = |(index, (node, it))| {
+            let call = Call { index, after: 0, is_waiting: true, answer: None };
+            let input =
+                if self.is_call(index) { Input::Call(it, call) } else { Input::Request(it) };
+            (ModelPeer(node), input)
+        };
+        (0..).zip(requests.to_vec()).map(input).collect()
     }
 
     fn is_call(&self, request: u8) -> bool {

@@ -24,11 +24,11 @@ pub(crate) struct Listing {
     /// One line for each step, followed by any lines that say how the run continues.
     pub(crate) lines: Vec<String>,
     /// The fields that each step changed.
-    changes: Vec<Vec<String>>,
+    pub(crate) changes: Vec<Vec<String>>,
     /// The final states of the nodes.
-    states: Vec<String>,
+    pub(crate) states: Vec<String>,
     /// Caveats and hints, which are printed last.
-    notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 /// What an execution is evidence of. This decides which hints follow it.
@@ -145,7 +145,7 @@ impl Engine {
 
     /// Describes the state of each node. Uninformative parts are omitted, such as a view of all
     /// other nodes, or an application without state.
-    fn states(&self, state: &State) -> Vec<String> {
+    pub(super) fn states(&self, state: &State) -> Vec<String> {
         let steps = self.steps();
         let peers: Vec<_> = state.locals.iter().map(|&local| steps.summary(local).me).collect();
         state_lines(state.locals.iter().map(|&local| {

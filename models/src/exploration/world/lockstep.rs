@@ -15,6 +15,15 @@ use super::successors::Successors;
 use super::{NodeInput, Rules, State, WorldError};
 use crate::Weight;
 
+/// Limits the enumeration of a round, which would otherwise exhaust the stack or the memory. A round
+/// beyond the limit fails with [`WorldError::NotInLockstep`].
+#[derive(Clone, Copy)]
+pub(super) struct RoundLimit {
+    /// The maximum number of events on one path.
+    pub(super) events: usize,
+    pub(super) paths: usize,
+}
+
 /// An event that is still due in a round.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Due {
@@ -56,6 +65,9 @@ impl Rules {
             return Ok(());
         }
         self.each_round(steps, state, &mut |weight, end, done| {
+            if self.round_limit.is_some_and(|it| out.len() >= it.paths) {
+                return Err(WorldError::NotInLockstep);
+            }
             let costs = done.iter().map(RoundEvent::cost);
             let (taken, sent) = costs.fold((0, 0), |sum, cost| (sum.0 + cost.0, sum.1 + cost.1));
             out.emit(weight, end);
@@ -116,6 +128,9 @@ impl Walk<'_> {
     /// Continues from `state` with the stack of events that are `due`. Messages that are sent
     /// meanwhile wait in `state.flights` for the next wave.
     fn go(&mut self, weight: Weight, state: &State, due: &[Due]) -> Result<(), WorldError> {
+        if self.rules.round_limit.is_some_and(|it| self.done.len() > it.events) {
+            return Err(WorldError::NotInLockstep);
+        }
         match due.split_last() {
             None if state.flights.is_empty() => self.finish(weight, state),
             None => {

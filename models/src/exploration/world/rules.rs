@@ -2,6 +2,7 @@
 //! the peers, the scheduler, the faults and the receivers of requests.
 
 use super::hosted::Hosting;
+use super::lockstep::RoundLimit;
 use super::state::{ANONYMOUS, Flight};
 use super::steps::NodeInput;
 use super::symmetry::Symmetry;
@@ -22,6 +23,8 @@ pub(super) struct Rules {
     /// The maximum number of partitions.
     pub(super) partitions: u8,
     pub(super) scheduler: Scheduler,
+    /// The limit on a round in lockstep, if there is one.
+    pub(super) round_limit: Option<RoundLimit>,
     /// Whether fairness rules out starvation.
     pub(super) is_fair: bool,
     /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module

@@ -126,9 +126,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
         disk: Records,
         log: Option<(&StepLog, Pid)>,
     ) -> EndpointBuilder {
-        let Start { initial, codec, disk_loss } = &self.start;
+        let Start { initial, codec, disk_loss, .. } = &self.start;
         let observer = log.map(|(log, pid)| log.observer(pid));
-        let builder = host_observed(builder, NAME, 1, initial(node), *codec, observer);
+        let builder = host_observed(builder, NAME, 1, initial(node.into()), *codec, observer);
         builder.protocol_storage(disk.into_iter().filter(|_| !disk_loss))
     }
 

@@ -24,6 +24,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use rumormill::models::check::unstable::STYLE;
 use rumormill::models::exact::Effort;
 use rumormill::models::explore::Limits;
 use rumormill::suites::{ExactReport, Questions, Report, Suite};
@@ -41,7 +42,6 @@ const ROUNDS: usize = 8;
 /// The name of the page in its directory.
 const PAGE: &str = "index.html";
 
-const STYLE: &str = include_str!("report/page.css");
 const SCRIPT: &str = include_str!("report/page.js");
 
 /// A report that is being collected.

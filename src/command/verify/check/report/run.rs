@@ -4,6 +4,7 @@
 //! happen.
 
 use maud::{Markup, PreEscaped, html};
+use rumormill::models::check::unstable::DIAGRAM_LEGEND;
 use rumormill::suites::Evidence;
 
 use crate::command::support::numbers::counted;
@@ -56,9 +57,5 @@ fn format_step(step: &str) -> Markup {
 
 /// The legend of a diagram.
 pub(super) fn diagram_legend() -> Markup {
-    html! {
-        "In the diagrams, time goes down. A dot is a timer or a request, a ring a notice to the \
-         application, and an arrow a message. A dashed arrow is a message that was lost or \
-         ignored, a cross a loss or a crash, and a dotted line the beginning of a round."
-    }
+    html! { (DIAGRAM_LEGEND) }
 }

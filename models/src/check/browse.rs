@@ -1,0 +1,67 @@
+//! [`ClusterCheck::browse`]: serves the model of a check in stateright's explorer.
+
+use std::convert::Infallible;
+use std::io::{self, Write};
+use std::net::{Ipv4Addr, TcpListener};
+
+use rumormill_core::Protocol;
+
+use super::bounded::DEFAULT_IN_FLIGHT;
+use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
+use super::{CheckError, ClusterCheck, within};
+use crate::ModelPeer;
+use crate::explore::Property;
+use crate::explore::PropertyKind::Sometimes;
+use crate::random::count;
+use crate::stateright::{ErasedModel, MAX_ASKED};
+use crate::world::hosted::Hosting;
+
+impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// Serves stateright's explorer on this port of 127.0.0.1, until the process exits. Prints the
+    /// page's address to standard error. Port 0 chooses a free port.
+    ///
+    /// The page steps through the model of [`explore`](Self::explore), in a network that holds
+    /// [`in_flight`](Self::in_flight) messages, or else two. Each state shows the values of the
+    /// liveness predicates. The explorer can find a state in which such a predicate holds, but does
+    /// not decide liveness.
+    ///
+    /// # Errors
+    /// When the port cannot be bound, or a setting is invalid. The explorer takes up to 14 properties.
+    #[doc(alias("serve", "explorer"))]
+    pub fn browse(&self, port: u16) -> Result<Infallible, CheckError> {
+        let hosting = self.model_settings()?;
+        within("the number of properties", self.properties.len(), 0..=MAX_ASKED - 2)?;
+        let in_flight = hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
+        let world = self.world(Hosting { in_flight: Some(in_flight), ..hosting })?;
+        // Try the port first, because stateright would panic.
+        let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+            .and_then(|it| it.local_addr())
+            .map_err(|error| CheckError::Serve(error.kind()))?;
+        let messages = count(in_flight as u64, "message");
+        let _a_closed_terminal_is_no_failure = writeln!(
+            io::stderr(),
+            "Open http://{address} to explore runs with up to {messages} in flight. Ctrl-C stops the server."
+        );
+        ErasedModel::of(&world, self.shown_properties()).served(address);
+        Err(CheckError::Serve(io::ErrorKind::ConnectionAborted))
+    }
+
+    /// The built-in invariants that apply, and the user's properties. A liveness property appears
+    /// twice: as a `sometimes` for stateright's list, and as itself for its value in each state.
+    fn shown_properties(&self) -> Vec<HostedProperty<X>> {
+        let mut shown = self.graph_properties();
+        let own = shown.split_off(FIRST_OWN).into_iter().zip(&self.properties);
+        shown.truncate(IS_LINEARIZABLE + usize::from(self.calls.specification.is_some()));
+        shown.extend(own.filter(|it| it.1.kind.is_safety()).map(|it| it.0));
+
+        let nodes = usize::from(self.hosting.nodes);
+        let liveness = || self.guarded_properties().filter(|it| !it.kind.is_safety());
+        shown.extend(liveness().map(|it| {
+            Property::new(it.name, Sometimes, move |at| {
+                at.alive().count() == nodes && (it.holds)(&cluster(at))
+            })
+        }));
+        shown.extend(liveness().map(|it| it.into_property(cluster)));
+        shown
+    }
+}

@@ -1,0 +1,200 @@
+//! [`ClusterCheck::exact`]: the exact distribution of the rounds until a predicate holds.
+
+use std::fmt;
+
+use num_rational::BigRational;
+use num_traits::Zero;
+use rumormill_core::Protocol;
+
+use super::bounded::violation;
+use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
+use super::rounds::{Rounds, Timing, catching};
+use super::{CheckError, ClusterCheck, within};
+use crate::exact::{Answer, Effort, Exact, Reward};
+use crate::explore::PropertyKind::{Always, Sometimes};
+use crate::explore::{ExploreError, Limits, explore};
+use crate::progress::while_printing;
+use crate::random::count;
+use crate::world::hosted::{Caller, HostedNode, Hosting};
+use crate::world::{Predicate, WorldError};
+use crate::{ClusterProperty, ModelPeer, Weight};
+
+/// With one random message from each node, a round of seven nodes has 280,000 outcomes.
+const MAX_NODES: u8 = 6;
+const MAX_ROUNDS: usize = 1000;
+/// Longer fractions are printed only as decimals.
+const MAX_FRACTION_LENGTH: usize = 24;
+
+/// How many rounds pass until a predicate first holds; see [`ClusterCheck::exact`]. Print it with `{}`.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Probabilities {
+    property: &'static str,
+    nodes: u8,
+    conditions: Rounds,
+    distribution: Distribution,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+struct Distribution {
+    /// The probability after 0, 1, 2, … rounds.
+    within: Vec<Answer>,
+    ever: Answer,
+    mean: Answer,
+}
+
+impl Probabilities {
+    /// The probability that the predicate has held by the end of this round. Returns `None` beyond
+    /// the rounds that were asked for.
+    #[must_use]
+    pub fn within(&self, rounds: usize) -> Option<&Answer> {
+        self.distribution.within.get(rounds)
+    }
+
+    /// The probability that the predicate ever holds.
+    #[must_use]
+    pub fn ever(&self) -> &Answer {
+        &self.distribution.ever
+    }
+
+    /// The expected number of rounds. It is infinite unless the predicate holds with probability 1.
+    #[must_use]
+    pub fn expected_rounds(&self) -> &Answer {
+        &self.distribution.mean
+    }
+}
+
+impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// Computes the probability that the named property's predicate holds within up to `rounds`
+    /// rounds, and the expected number of rounds until it first holds.
+    ///
+    /// The nodes start together, know each other, and get all requests at once. They then run in
+    /// [lockstep](crate::world::Scheduler::Lockstep): in each round, every armed timer fires, and all
+    /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
+    /// predicate is evaluated after the requests, and after each round. No other property is checked.
+    ///
+    /// # Errors
+    /// - No property has this name, or a setting is invalid.
+    /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
+    /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
+    #[doc(alias("probability", "expected"))]
+    pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
+        let goal = self.property_named(property)?;
+        let hosting = self.settings_for(MAX_NODES)?;
+        within("the number of rounds", rounds, 0..=MAX_ROUNDS)?;
+        let solve = || catching(|| self.solve(hosting, &goal, rounds));
+        Ok(Probabilities {
+            property: goal.name,
+            nodes: hosting.nodes,
+            conditions: Rounds { timing: Timing::Lockstep, ..self.rounds },
+            distribution: while_printing("computing exact probabilities", solve)?,
+        })
+    }
+
+    fn solve(
+        &self,
+        hosting: Hosting,
+        goal: &ClusterProperty<ModelPeer, X>,
+        rounds: usize,
+    ) -> Result<Distribution, CheckError> {
+        self.require_room(hosting)?;
+        let holds = goal.holds.clone();
+        let ends = move |at: &HostedState<'_, X>| misbehavior(at).is_some() || holds(&cluster(at));
+        let world = self.in_lockstep(hosting, &self.requests, Some(Box::new(ends.clone())))?;
+        let properties = [
+            HostedProperty::<X>::new(KEEPS_RULES, Always, |at| misbehavior(at).is_none()),
+            HostedProperty::<X>::new(goal.name, Sometimes, ends),
+        ];
+        let explored =
+            match explore(&world, &properties, Limits { first_refutation: true, ..self.limits }) {
+                Err(ExploreError::Nothing) => return Ok(without_rounds(&world, rounds)?),
+                Err(ExploreError::World(WorldError::NotInLockstep)) => {
+                    return Err(CheckError::RoundTooLarge);
+                }
+                result => result?,
+            };
+        if !explored.verdicts[0].holds {
+            return Err(violation(&world, &explored, &explored.verdicts[0], misbehavior)?);
+        }
+        // The scheduler has no choices, so the minimum and the maximum equal the uniform answer.
+        let exact = Exact::new(&explored.graph, 1, Effort::default());
+        Ok(Distribution {
+            within: exact.within_rounds(rounds).into_iter().map(|it| it.uniform).collect(),
+            ever: exact.probability().uniform,
+            mean: exact.expected(Reward::Rounds).uniform,
+        })
+    }
+
+    /// Fails if a node may have no room for a request, after all earlier requests.
+    fn require_room(&self, hosting: Hosting) -> Result<(), CheckError> {
+        for (index, (node, request)) in self.requests.iter().enumerate() {
+            let world = self.in_lockstep(hosting, &self.requests[..index], None)?;
+            let has_room = |at: &HostedState<'_, X>| {
+                at.locals()
+                    .nth((*node).into())
+                    .is_some_and(|it| it.node.protocol.protocol.has_room(request))
+            };
+            let first = world.first_states().map_err(ExploreError::from)?;
+            if !first.states().all(|it| world.look(it, has_room)) {
+                return Err(CheckError::NoRoomAtStart(index));
+            }
+        }
+        Ok(())
+    }
+
+    fn in_lockstep(
+        &self,
+        hosting: Hosting,
+        requests: &[(u8, X::Request)],
+        stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
+    ) -> Result<HostedWorld<X>, ExploreError> {
+        let start = |node| self.start.state(node, None);
+        let caller = Caller(self.calls.answered);
+        Ok(hosting.in_lockstep(
+            start,
+            requests,
+            caller,
+            self.rounds.loss,
+            stop,
+            self.limits.states,
+        )?)
+    }
+}
+
+/// The answers for a world in which each initial state is either a goal or at rest.
+fn without_rounds<X: Protocol<ModelPeer>>(
+    world: &HostedWorld<X>,
+    rounds: usize,
+) -> Result<Distribution, ExploreError> {
+    let first = world.first_states()?;
+    let outcomes = first.choices().flat_map(|it| first.outcomes(it));
+    let weight: Weight = outcomes.filter(|it| world.stops_at(it.1)).map(|it| it.0).sum();
+    let ever = Answer::Exact(BigRational::new((*weight.numer()).into(), (*weight.denom()).into()));
+    let mean =
+        if weight == Weight::ONE { Answer::Exact(BigRational::zero()) } else { Answer::Infinite };
+    Ok(Distribution { within: vec![ever.clone(); rounds + 1], ever, mean })
+}
+
+impl fmt::Display for Probabilities {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Distribution { within, ever, mean } = &self.distribution;
+        writeln!(f, "rounds until `{}`, among {} nodes", self.property, self.nodes)?;
+        writeln!(f, "  expected: {}", readable(mean))?;
+        for (rounds, probability) in (0_u64..).zip(within) {
+            writeln!(f, "  P(within {}): {}", count(rounds, "round"), readable(probability))?;
+        }
+        writeln!(f, "  P(ever): {}", readable(ever))?;
+        self.conditions.fmt(f)
+    }
+}
+
+/// An answer as a decimal, and also as a fraction if that is short.
+fn readable(answer: &Answer) -> String {
+    let text = answer.to_string();
+    let value = answer.approximately().unwrap_or_default();
+    match answer {
+        Answer::Exact(fraction) if fraction.is_integer() => text,
+        Answer::Exact(_) if text.len() <= MAX_FRACTION_LENGTH => format!("{text} ≈ {value:.6}"),
+        Answer::Exact(_) | Answer::Between(..) if answer.is_certain() => format!("≈ {value:.6}"),
+        _ => text,
+    }
+}

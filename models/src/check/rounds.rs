@@ -1,0 +1,94 @@
+//! The conditions under which `exact` and `simulate` count the rounds until a predicate holds.
+
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use rumormill_core::{Bias, Peer, Protocol, Ticks};
+
+use super::{CheckError, ClusterCheck};
+use crate::random::count;
+use crate::{ClusterProperty, panic_message};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Rounds {
+    pub(super) loss: Bias,
+    pub(super) timing: Timing,
+    /// The number of rounds after which a simulated run is abandoned.
+    pub(super) limit: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Timing {
+    Lockstep,
+    Unsynchronised { period: Ticks, latency: Ticks },
+}
+
+impl Default for Rounds {
+    fn default() -> Self {
+        Self { loss: Bias::NEVER, timing: Timing::Lockstep, limit: 1000 }
+    }
+}
+
+impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
+    /// For `exact` and `simulate`: the probability with which each message is lost, independently
+    /// of the others. The default is 0.
+    pub fn loss_rate(mut self, probability: Bias) -> Self {
+        self.rounds.loss = probability;
+        self
+    }
+
+    /// For `simulate`: lets timers run for their real durations, instead of in lockstep. A round
+    /// then lasts for `period`, and each message takes `latency`. Both must be at least one tick.
+    pub fn unsynchronised(mut self, period: Ticks, latency: Ticks) -> Self {
+        self.rounds.timing = Timing::Unsynchronised { period, latency };
+        self
+    }
+
+    /// For `simulate`: the number of rounds after which a run is abandoned. The default is 1,000.
+    pub fn max_rounds(mut self, rounds: u32) -> Self {
+        self.rounds.limit = rounds;
+        self
+    }
+
+    pub(super) fn property_named(&self, name: &str) -> Result<ClusterProperty<P, X>, CheckError> {
+        let found = self.properties.iter().find(|it| it.name == name);
+        found.cloned().ok_or_else(|| CheckError::UnknownProperty(name.into()))
+    }
+}
+
+/// Runs the user's code, and turns its panic into an error.
+pub(super) fn catching<T>(work: impl FnOnce() -> Result<T, CheckError>) -> Result<T, CheckError> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|cause| {
+        Err(CheckError::Panicked(panic_message(&*cause).unwrap_or_default().into()))
+    })
+}
+
+impl Rounds {
+    pub(super) fn describe_loss(&self) -> String {
+        match self.loss.numerator() {
+            0 => "no loss".into(),
+            lost => format!("independent loss of {lost}/{}", self.loss.denominator()),
+        }
+    }
+}
+
+/// The lines that say what an answer rests on.
+impl fmt::Display for Rounds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "  scheduler: {}", self.timing)?;
+        writeln!(f, "  with: all requests at the start, {}", self.describe_loss())?;
+        write!(f, "  without: a cold start, false suspicions, duplicates, restarts")
+    }
+}
+
+impl fmt::Display for Timing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lockstep => write!(f, "lockstep rounds"),
+            Self::Unsynchronised { period, latency } => {
+                let [period, latency] = [period, latency].map(|it| count(it.0, "tick"));
+                write!(f, "unsynchronised clocks, rounds of {period}, a latency of {latency}")
+            }
+        }
+    }
+}

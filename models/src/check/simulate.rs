@@ -1,0 +1,215 @@
+//! [`ClusterCheck::simulate`]: measures the rounds until a predicate holds, in large clusters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::ops::Range;
+use std::sync::OnceLock;
+use std::thread::available_parallelism;
+
+use rumormill_core::{CallId, Neighborhood, Node, Protocol};
+
+use super::rounds::{Timing, catching};
+use super::{CheckError, ClusterCheck, Timings, within};
+use crate::experiments::in_parallel;
+use crate::progress::ProgressPrinter;
+use crate::simulate::{Clock, Loss, Moment, Observer, PER_TICK, Setting, Simulation};
+use crate::{ClusterProperty, ClusterState};
+
+const MAX_NODES: usize = 10_000_000;
+/// The limit on the number of rounds, and on the ticks of a period. It keeps the clock within 64 bits.
+const MAX_SPAN: usize = 100_000_000;
+/// A round in lockstep counts as endless if it has this many messages for each node,
+/// and [`MESSAGES_PER_PAIR`] more for each pair of nodes.
+const MESSAGES_PER_NODE: u64 = 10_000;
+const MESSAGES_PER_PAIR: u64 = 8;
+
+impl<X: Protocol<u32>> ClusterCheck<u32, X> {
+    /// Measures the rounds until the named property's predicate first holds. Makes one run for each
+    /// number of nodes and each seed, on all processors. A confidence interval needs 30 seeds.
+    ///
+    /// The conditions are those of [`exact`](Self::exact), unless you ask for
+    /// [`unsynchronised`](Self::unsynchronised) clocks. The predicate is evaluated after the requests,
+    /// and after each round, up to [`max_rounds`](Self::max_rounds). No other property is checked.
+    ///
+    /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
+    ///
+    /// # Errors
+    /// - No property has this name, there are no sizes or no seeds, or a setting is invalid.
+    /// - The protocol panics, or has no room for a request.
+    /// - A round in lockstep does not end.
+    #[doc(alias("sweep", "scale"))]
+    pub fn simulate(
+        &self,
+        property: &str,
+        sizes: impl IntoIterator<Item = u32>,
+        seeds: Range<u64>,
+    ) -> Result<Timings, CheckError> {
+        let goal = self.property_named(property)?;
+        let sizes = BTreeSet::from_iter(sizes);
+        self.validate_simulation(&sizes)?;
+        if seeds.is_empty() {
+            return Err(CheckError::NoSeeds);
+        }
+        let mut progress = ProgressPrinter::on_terminal();
+        let mut runs = BTreeMap::new();
+        for nodes in sizes {
+            let total = seeds.end - seeds.start;
+            let mut watch =
+                |done| progress.print(&format_args!("{done} of {total} runs of {nodes} nodes"));
+            runs.insert(nodes, self.run_seeds(&goal, nodes, &seeds, &mut watch)?);
+        }
+        Ok(Timings { property: goal.name, conditions: self.rounds, runs })
+    }
+
+    fn validate_simulation(&self, sizes: &BTreeSet<u32>) -> Result<(), CheckError> {
+        within("the number of sizes", sizes.len(), 1..=MAX_NODES)?;
+        within("`max_rounds`", self.rounds.limit as usize, 0..=MAX_SPAN)?;
+        if let Timing::Unsynchronised { period, latency } = self.rounds.timing {
+            within("the period", period.0 as usize, 1..=MAX_SPAN)?;
+            within("the latency", latency.0 as usize, 1..=MAX_SPAN)?;
+        }
+        for &nodes in sizes {
+            within("the number of nodes", nodes as usize, 2..=MAX_NODES)?;
+            for (node, _) in &self.requests {
+                within("the node of a request", usize::from(*node), 0..=nodes as usize - 1)?;
+            }
+            if nodes - 1 > self.start.last_node {
+                return Err(CheckError::TooManyNodes);
+            }
+        }
+        Ok(())
+    }
+
+    /// The result of each seed. `watch` gets the number of finished runs.
+    fn run_seeds(
+        &self,
+        goal: &ClusterProperty<u32, X>,
+        nodes: u32,
+        seeds: &Range<u64>,
+        watch: &mut dyn FnMut(usize),
+    ) -> Result<BTreeMap<u64, Option<u32>>, CheckError> {
+        let failure = OnceLock::new();
+        let work = |index| {
+            if failure.get().is_some() {
+                return None;
+            }
+            let seed = seeds.start + index;
+            let mut result = catching(|| self.run(goal, nodes, seed));
+            if let Err(CheckError::Panicked(message)) = &mut result {
+                *message += &format!(" (with {nodes} nodes and seed {seed})");
+            }
+            result.map_err(|error| failure.set(error)).ok()
+        };
+        let threads = available_parallelism().unwrap_or(NonZeroUsize::MIN);
+        let mut runs = BTreeMap::new();
+        in_parallel(seeds.end - seeds.start, threads, work, &mut |finished| {
+            runs.extend(finished.map(|(index, rounds)| (seeds.start + index, rounds)));
+            watch(runs.len());
+        });
+        failure.into_inner().map_or(Ok(runs), Err)
+    }
+
+    /// The first round after which the predicate holds, if there is one.
+    fn run(
+        &self,
+        goal: &ClusterProperty<u32, X>,
+        nodes: u32,
+        seed: u64,
+    ) -> Result<Option<u32>, CheckError> {
+        let mut caller = Caller::<X> {
+            answered: self.calls.answered,
+            waiting: BTreeSet::new(),
+            answers: Vec::new(),
+        };
+        let mut simulation = Simulation::new(self.setting(nodes), seed, &mut caller)
+            .expect("the setting is validated");
+        let mut requests = Vec::new();
+        for (index, (node, request)) in self.requests.iter().enumerate() {
+            let node = u32::from(*node);
+            if self.calls.operations.contains_key(&index) {
+                caller.waiting.insert((node, index as u64));
+            } else {
+                requests.push(request);
+            }
+            let has_room = simulation.group().node(node).is_some_and(|it| it.has_room(request));
+            if !has_room || !simulation.request(node, request.clone(), &mut caller) {
+                return Err(CheckError::NoRoomAtStart(index));
+            }
+        }
+        let mut evaluated_at = None;
+        for round in 0..=self.rounds.limit {
+            if round > 0 {
+                self.run_round(&mut simulation, &mut caller)?;
+            }
+            // A round without events costs no evaluation, which would visit every node.
+            let events = simulation.tally().messages + simulation.tally().timers;
+            if evaluated_at.replace(events) == Some(events) {
+                if simulation.is_at_rest() {
+                    break;
+                }
+                continue;
+            }
+            let cluster = ClusterState {
+                nodes: simulation.group().nodes().map(|it| (it.me(), &it.protocol)).collect(),
+                requests: requests.clone(),
+                answers: caller.answers.iter().collect(),
+                waiting_calls: caller.waiting.len(),
+            };
+            if (goal.holds)(&cluster) {
+                return Ok(Some(round));
+            }
+        }
+        Ok(None)
+    }
+
+    fn setting(&self, nodes: u32) -> Setting<X> {
+        let views = Neighborhood::complete(0..nodes).zip(0..);
+        let nodes = views.map(|(view, me)| Node::new(view, (self.start.initial)(me))).collect();
+        let mut setting = match self.rounds.timing {
+            Timing::Lockstep => Setting::new(nodes, Clock::Lockstep, PER_TICK, 0),
+            Timing::Unsynchronised { period, latency } => {
+                let [period, latency] = [period, latency].map(|it| u64::from(it.0) * PER_TICK);
+                Setting::new(nodes, Clock::Unsynchronised, period, latency)
+            }
+        };
+        setting.network.loss = Loss::Independent(self.rounds.loss);
+        setting
+    }
+
+    fn run_round(
+        &self,
+        simulation: &mut Simulation<X>,
+        caller: &mut Caller<X>,
+    ) -> Result<(), CheckError> {
+        if self.rounds.timing != Timing::Lockstep {
+            simulation.run_periods(1, caller);
+            return Ok(());
+        }
+        let nodes = u64::from(simulation.group().born());
+        let limit = nodes * (MESSAGES_PER_NODE + nodes * MESSAGES_PER_PAIR);
+        let mut messages = 0;
+        // Losing all further messages ends the round.
+        let mut is_lost = || {
+            messages += 1;
+            messages > limit
+        };
+        simulation.cycle(&mut is_lost, caller);
+        if messages > limit { Err(CheckError::RoundTooLarge) } else { Ok(()) }
+    }
+}
+
+/// Collects the answers to the check's calls.
+struct Caller<X: Protocol<u32>> {
+    answered: fn(&X::Notice) -> Option<CallId>,
+    /// The node and the id of each call without an answer.
+    waiting: BTreeSet<(u32, u64)>,
+    answers: Vec<X::Notice>,
+}
+
+impl<X: Protocol<u32>> Observer<X> for Caller<X> {
+    fn on_notice(&mut self, _: &Moment<'_, X>, node: u32, notice: &X::Notice) {
+        if (self.answered)(notice).is_some_and(|CallId(id)| self.waiting.remove(&(node, id))) {
+            self.answers.push(notice.clone());
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Hosted nodes in lockstep rounds. No adversary has a choice there, so the model is a Markov chain,
+//! and each probability is a single number.
+
+use rumormill_core::{Bias, Neighborhood, Node, Protocol};
+
+use super::{Caller, HostedNode, Hosting};
+use crate::ModelPeer;
+use crate::world::lockstep::RoundLimit;
+use crate::world::{Fault, Predicate, Scheduler, Setting, World, WorldError};
+
+/// The maximum number of events in a round. Each event takes a few stack frames.
+const MAX_EVENTS: usize = 500;
+
+impl Hosting {
+    /// Builds a world whose nodes start together with correct views, and get all requests at once.
+    /// Its only faults are random losses. A round can have up to `max_paths` outcomes.
+    pub(crate) fn in_lockstep<X: Protocol<ModelPeer>>(
+        self,
+        start: impl Fn(u8) -> X,
+        requests: &[(u8, X::Request)],
+        caller: Caller<X>,
+        loss: Bias,
+        stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
+        max_paths: usize,
+    ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
+        let nodes = Neighborhood::complete((0..self.nodes).map(ModelPeer)).map(|view| {
+            let me = view.me();
+            let host = HostedNode::new(me.0, start(me.0), view.peers().to_vec(), false);
+            Node::new(Neighborhood::new(me, 0), host)
+        });
+        let mut setting = Setting::new(nodes.collect(), caller, Scheduler::Lockstep);
+        setting.first_requests = self.inputs(requests);
+        setting.stop = stop;
+        if loss.numerator() > 0 {
+            setting.faults.loss = Fault::Chance(loss);
+        }
+        let world = World::new(setting)?;
+        let mut engine = world.engine().fork();
+        engine.rules.round_limit = Some(RoundLimit { events: MAX_EVENTS, paths: max_paths });
+        Ok(world.with_engine(engine))
+    }
+}
