@@ -102,7 +102,7 @@ impl<P: Peer> Streams<P> {
         // the parent of more members than its link can serve.
         let may_serve = member != head.origin || view.peers().len() <= FANOUT * FANOUT;
         let is_ahead = (head.oldest..head.next).contains(&stream.next);
-        if is_ahead && may_serve && stream.supply.source != Some(member) {
+        if is_ahead && may_serve && stream.supply.source.is_some_and(|it| it != member) {
             let pursuit = steadiness.pursuits.entry(head.origin).or_insert_with(Pursuit::new);
             let greatest = &mut pursuit.leads[LAG_PERIODS];
             if greatest.is_none_or(|it| it.next < head.next) {

@@ -390,6 +390,7 @@ fn lagging<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
 
 fn orphaned<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let mut case = left_behind(2, ModelPeer(2), 2, &[COMPLETE, CAUGHT_UP]);
+    case.setting.requests = vec![(ModelPeer(1), Request::Progress)];
     case.setting.faults.loss = Fault::AtMost(1);
     case
 }

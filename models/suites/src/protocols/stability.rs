@@ -66,14 +66,14 @@ fn crash_suite() -> Suite {
 
 fn skipping_suite() -> Suite {
     let about = "skipping: one of three nodes sends more than the stores hold; one member keeps \
-                 reading, but never has room for more";
+                 reading, but never has room for more; in lockstep";
     Suite::new("streams-skipping-3", about, skipping::<Machine>)
         .with_bugs(skipping::<Seeded>, &[("skips_only_the_skipped", KEEPS_PACE)])
 }
 
 fn majority_suite() -> Suite {
     let about = "skipping: one of four nodes sends more than the stores hold; two members keep \
-                 reading, but never have room for more";
+                 reading, but never have room for more; in lockstep";
     Suite::new("streams-majority-4", about, majority::<Machine>)
         .with_bugs(majority::<Seeded>, &[("skips_all_but_the_fastest", MAJORITY)])
 }
@@ -205,7 +205,8 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
 fn beside_busy<X: Protocol<ModelPeer>>(views: &[&[u8]]) -> Setting<X, Workload> {
     let nodes = with_views(views, 3, &Machine::new(tiny()).with_stability(1).steady(true));
     let workload = Workload { messages: 4, reader: Reader::AlwaysBusy };
-    let mut setting = Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 });
+    // Busy members keep reporting, so free interleaving would make these models too large.
+    let mut setting = Setting::new(nodes, workload, Scheduler::Lockstep);
     let busy = (SLOW.0..views.len() as u8).map(ModelPeer);
     setting.first_requests = busy.map(|it| (it, recast(&Request::Accept(false)))).collect();
     setting.stop = Some(Box::new(is_fast_member_done));

@@ -16,10 +16,11 @@ use crate::framework::scripted::Scripted;
 
 pub(super) const LEAF: ModelPeer = ModelPeer(2);
 
-pub(super) fn suites() -> [Suite; 4] {
+pub(super) fn suites() -> [Suite; 5] {
     let mixed_about = "topics: a subscriber gets one message through a relay, and one directly";
     let lossy_about = "topics: a message takes a relay, and one message between the nodes is lost";
     let crash_about = "topics: a message takes a relay, and a node crashes";
+    let demoted_about = "topics: a message takes a relay, which is replaced at any time";
     let flush_about = "topics: a message takes a relay, the publisher flushes, and a node crashes";
     [
         Suite::new("topics-relay-3", mixed_about, mixed::<Machine>).with_bugs(
@@ -32,6 +33,7 @@ pub(super) fn suites() -> [Suite; 4] {
         ),
         Suite::new("topics-relay-crash-3", crash_about, crash::<Machine>)
             .with_bugs(crash::<Seeded>, &[("waits_for_a_silent_relay", SERVED)]),
+        Suite::new("topics-relay-demoted-3", demoted_about, demoted),
         Suite::new("topics-relay-flush-3", flush_about, flush::<Machine>)
             .with_bugs(flush::<Seeded>, &[("leaves_a_flush_to_the_relays", HANDED_OVER)]),
     ]
@@ -63,6 +65,10 @@ pub(super) fn two_subscribers<X: Protocol<ModelPeer>>(
 
 fn mixed<X: Protocol<ModelPeer>>() -> World<X> {
     case(publish(["a", "b"]), &[IN_ORDER, ACROSS_TOPICS, LOSSLESS, PRIVATE])
+}
+
+fn demoted() -> World<Machine> {
+    case([publish(["a"]), vec![Step::Demote(SUBSCRIBER)]].concat(), &[IN_ORDER, LOSSLESS, SERVED])
 }
 
 fn lossy<X: Protocol<ModelPeer>>() -> World<X> {

@@ -12,7 +12,7 @@ use rumormill_core::protocols::topics::{
     Delivery, Notice, Overflow, Request, SubscriptionId, Topics,
 };
 use rumormill_core::subject::{Pattern, Subject};
-use rumormill_core::unstable::fanout::Zone;
+use rumormill_core::unstable::fanout::{Rank, Zone};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +64,8 @@ pub(super) enum Step {
     Vanish,
     /// The publisher extends the window for the subscriber by this many bytes.
     Widen(u64),
+    /// The publisher finds this member unfit to relay.
+    Demote(ModelPeer),
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -170,6 +172,9 @@ impl Script for User {
             }
             Step::Learn => vec![Request::Learn],
             Step::Relays(peer) => vec![Request::Relays(peer, Zone::default())],
+            Step::Demote(peer) => {
+                vec![Request::Demote(vec![(peer, Rank { is_lagging: true, blamed_in: 1 })])]
+            }
             Step::Multiplexes(peer) => vec![Request::Multiplexes(peer)],
             Step::Publish(topic) => {
                 let payload = self.offer(&topic);
