@@ -56,6 +56,28 @@ fn a_replica_is_stale_until_it_has_caught_up_even_if_its_writer_crashes() {
 }
 
 #[test]
+fn a_writer_that_leaves_at_once_still_tells_a_skipped_replica() {
+    let mut testbed = local(4, 1);
+    testbed.run_for(10 * SECOND);
+    testbed.impair(SLOW, Fault::Slow.impairment());
+    testbed.write(WRITER, (0..KEYS).map(|key| Write::put(key.to_string(), message(LENGTH))));
+    testbed.call(WRITER, |it, now| it.leave(now, SECOND / 2));
+    testbed.run_for(3 * SECOND);
+    assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
+}
+
+#[test]
+fn writes_that_wait_at_a_slow_writer_make_no_replica_stale() {
+    let mut testbed = local(4, 1);
+    testbed.run_for(10 * SECOND);
+    testbed.impair(SLOW, Fault::Slow.impairment());
+    testbed.write(SLOW, [Write::put("key", message(300_000))]);
+    testbed.run_for(5 * SECOND);
+    assert_eq!(keys(&testbed, 1), 0);
+    assert_eq!(testbed.endpoint(1).map_freshness(), Ok(()));
+}
+
+#[test]
 fn a_rolling_restart_without_disks_loses_nothing_beside_a_lagging_replica() {
     let mut testbed = write_beside_slow(local(3, 1));
     for (old, new) in [(1, 3), (2, 4)] {

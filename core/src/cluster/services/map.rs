@@ -356,9 +356,10 @@ impl MapService {
             return;
         }
         self.request(cx, Request::Expect(from, watermark));
+        let is_returning = self.catch_up.is_outdated(cx.view) || self.recovery.is_pending(cx.view);
         let replica = if self.machine().is_full() || cx.lifecycle.is_leaving() {
             ReplicaState::Unavailable
-        } else if self.machine().is_complete() && !self.catch_up.is_outdated(cx.view) {
+        } else if self.machine().is_complete() && !is_returning {
             ReplicaState::Complete
         } else {
             ReplicaState::CatchingUp
@@ -376,7 +377,10 @@ impl MapService {
     ) {
         self.polling.on_report(from, have, replica);
         if is_survey {
-            self.succession.on_report(from, replica);
+            let lacks_writes = replica == ReplicaState::Complete && have < self.writes();
+            let is_behind = lacks_writes && self.polling.deadline().is_some();
+            self.succession
+                .on_report(from, if is_behind { ReplicaState::CatchingUp } else { replica });
         }
     }
 
@@ -594,7 +598,7 @@ impl Service for MapService {
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         self.confirmations.on_member(cx.view, id);
         self.routing.invalidate();
-        self.polling.on_member(cx.view, id);
+        self.polling.on_member(cx.view, id, self.writes());
         self.succession.on_member(cx.view, id);
         let mut has_hidden = false;
         for (key, is_live) in self.owners.update(cx.view, id) {
@@ -665,6 +669,9 @@ impl Service for MapService {
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.confirmations.close(cx, after_flush && self.has_written());
+        if after_flush {
+            self.polling.close(cx, self.protocol.machine.next_dot());
+        }
         for id in self.succession.end().into_iter().filter(|_| after_flush) {
             self.incomplete.push(cx.view.describe(id));
             cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));

@@ -6,9 +6,12 @@
 //!
 //! ```text
 //! every gossip interval
-//!   due ← the number of writes that this node had made LAG_PERIODS intervals ago
+//!   due ← the number of writes that this node had made LAG_PERIODS intervals ago,
+//!         but no more than some member has acknowledged       ▷ The writer itself may be slow
 //!   if it has written enough since it last polled all members then send(POLL, due) to all members
 //!   else send(POLL, due) to the members that lacked a write at their latest poll
+//! when the node leaves while it polls
+//!   send(POLL, all its writes) to all members
 //! ```
 
 use alloc::collections::BTreeMap;
@@ -58,8 +61,12 @@ impl Polling {
         }
     }
 
-    /// Resumes polling when a member returns that was declared failed while it lagged.
-    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer) {
+    /// Polls a member that joins or returns while others lag, since it may copy from one of them.
+    /// Also resumes polling a member that was declared failed while it lagged.
+    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer, written: u64) {
+        if self.next_round.is_some() && id != view.id() {
+            self.include(view, id, written);
+        }
         if self.members.get(&id).is_some_and(|it| it.acknowledged < it.sent) {
             self.next_round.get_or_insert(view.now);
         }
@@ -78,10 +85,7 @@ impl Polling {
         self.members.retain(|id, _| view.get(*id).is_some());
         if self.is_busy(view) {
             self.volume = 0;
-            for member in view.neighbors().filter(|id| may_skip(view, *id)) {
-                let new = Progress { member, relay: None, sent: 0, acknowledged: 0 };
-                self.members.entry(member).or_insert(new).sent = written;
-            }
+            view.neighbors().for_each(|member| self.include(view, member, written));
         }
         let mut to = Vec::new();
         for (id, member) in &mut self.members {
@@ -90,7 +94,7 @@ impl Polling {
                 to.push(*id);
             }
         }
-        let due = mem::replace(&mut self.written[0], written);
+        let due = mem::replace(&mut self.written[0], written).min(self.furthest(view));
         self.written.rotate_left(1);
         if !to.is_empty() {
             let watermark = Watermark { writer: next.writer, due, written };
@@ -98,6 +102,31 @@ impl Polling {
             self.next_round = Some(cx.now + view.config.gossip_interval);
         }
         Some(self.members.values().copied().collect())
+    }
+
+    /// Declares all writes due, since no further poll will tell a skipped member of its lag.
+    pub(super) fn close(&mut self, cx: &mut Cx<'_>, next: Dot) {
+        if self.next_round.take().is_some() {
+            let to = Vec::from_iter(cx.view.neighbors().filter(|id| may_skip(cx.view, *id)));
+            let watermark =
+                Watermark { writer: next.writer, due: next.counter, written: next.counter };
+            cx.send(&to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
+        }
+    }
+
+    fn include(&mut self, view: &NodeView, member: SocketPeer, written: u64) {
+        if may_skip(view, member) {
+            let new = Progress { member, relay: None, sent: 0, acknowledged: 0 };
+            self.members.entry(member).or_insert(new).sent = written;
+        }
+    }
+
+    /// The most writes that a member has acknowledged. A member that is not polled may have all.
+    fn furthest(&self, view: &NodeView) -> u64 {
+        if view.neighbors().any(|id| !self.members.contains_key(&id)) {
+            return u64::MAX;
+        }
+        self.members.values().map(|it| it.acknowledged).max().unwrap_or_default()
     }
 
     fn is_busy(&self, view: &NodeView) -> bool {

@@ -1,7 +1,7 @@
 //! Keeps a leaving node from taking the last complete replica of the map with it.
 //!
 //! ```text
-//! when a node with a complete replica begins to leave, and then twice per gossip interval
+//! when a node with a synchronised replica begins to leave, and then twice per gossip interval
 //!   survey the members: ask them for the state of their replicas
 //! the node may leave once
 //!   a member that is not leaving has a complete replica, or
@@ -78,7 +78,8 @@ impl Succession {
     pub(super) fn begin(&mut self, view: &NodeView, map: &Machine) {
         // A replica of an earlier release cannot be asked, but no writer skips it either.
         let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
-        let has_map = map.is_complete() && !map.replica().is_blank();
+        // A lagging replica counts, too, since replicas can lag behind different writers.
+        let has_map = map.is_synchronized() && !map.is_full() && !map.replica().is_blank();
         if has_map && view.list().is_some() && !view.neighbors().any(is_earlier) {
             let members = view.neighbors().filter(|id| answers_polls(view, *id));
             let replicas = members.map(|id| (id, None)).collect();
