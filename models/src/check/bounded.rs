@@ -74,10 +74,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let may_drop = self.hosting.loss || self.hosting.in_flight.is_some();
         let mut in_flight = self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
         let mut undecided = None;
+        let mut limits = self.limits;
         loop {
             let world = unbounded.with_engine(unbounded.engine().dropping_above(in_flight));
             let earlier_drops = world.tally().crowded_out;
-            let explored = self.graph(&world).map_err(|error| match error {
+            let explored = self.graph(&world, limits).map_err(|error| match error {
                 CheckError::Explore(ExploreError::Incomplete { .. }) => undecided.unwrap_or(error),
                 _ => error,
             })?;
@@ -94,6 +95,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 return Err(self.refutation(unbounded, run, None)?);
             }
             let error = needs_drop(verdict.property, in_flight);
+            limits = self.budget(explored.graph.states() as usize);
             drop(explored);
             self.refute_without_drops(unbounded, in_flight)?;
             in_flight += in_flight / 2;
@@ -124,7 +126,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         in_flight: usize,
     ) -> Result<(), CheckError> {
         let world = unbounded.with_engine(unbounded.engine().stopping_above(in_flight));
-        let explored = match self.graph(&world) {
+        let explored = match self.graph(&world, self.limits) {
             // The initial states already have too many messages.
             Err(CheckError::Explore(ExploreError::Nothing)) => return Ok(()),
             result => result?,
@@ -135,9 +137,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
     }
 
-    fn graph(&self, world: &HostedWorld<X>) -> Result<Exploration, CheckError> {
+    fn graph(&self, world: &HostedWorld<X>, limits: Limits) -> Result<Exploration, CheckError> {
         let properties = self.graph_properties();
-        let limits = Limits { first_refutation: true, ..self.limits };
+        let limits = Limits { first_refutation: true, ..limits };
         match catch_unwind(AssertUnwindSafe(|| explore(world, &properties, limits))) {
             Ok(explored) => Ok(explored?),
             Err(cause) => {

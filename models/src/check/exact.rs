@@ -3,7 +3,7 @@
 use std::fmt;
 
 use num_rational::BigRational;
-use num_traits::Zero;
+use num_traits::{One, Zero};
 use rumormill_core::Protocol;
 
 use super::bounded::violation;
@@ -24,6 +24,8 @@ const MAX_NODES: u8 = 6;
 const MAX_ROUNDS: usize = 1000;
 /// Longer fractions are printed only as decimals.
 const MAX_FRACTION_LENGTH: usize = 24;
+/// Six decimal places round away a difference of up to this size.
+const ROUNDING_ERROR: f64 = 5e-7;
 
 /// How many rounds pass until a predicate first holds; see [`ClusterCheck::exact`]. Print it with `{}`.
 #[derive(Clone, PartialEq, Debug)]
@@ -72,8 +74,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
     /// predicate is evaluated after the requests, and after each round. No other property is checked.
     ///
+    /// The protocol must have finitely many states; [`bound`](Self::bound) does not apply.
+    ///
     /// # Errors
-    /// - No property has this name, or a setting is invalid.
+    /// - No property has this name, the property is an invariant, or a setting is invalid.
     /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
     /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
     #[doc(alias("probability", "expected"))]
@@ -110,6 +114,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 Err(ExploreError::World(WorldError::NotInLockstep)) => {
                     return Err(CheckError::RoundTooLarge);
                 }
+                Err(ExploreError::Incomplete { .. }) => return Err(CheckError::TooManyStates),
                 result => result?,
             };
         if !explored.verdicts[0].holds {
@@ -190,11 +195,23 @@ impl fmt::Display for Probabilities {
 /// An answer as a decimal, and also as a fraction if that is short.
 fn readable(answer: &Answer) -> String {
     let text = answer.to_string();
-    let value = answer.approximately().unwrap_or_default();
+    let value = decimal(answer);
     match answer {
         Answer::Exact(fraction) if fraction.is_integer() => text,
-        Answer::Exact(_) if text.len() <= MAX_FRACTION_LENGTH => format!("{text} ≈ {value:.6}"),
-        Answer::Exact(_) | Answer::Between(..) if answer.is_certain() => format!("≈ {value:.6}"),
+        Answer::Exact(_) if text.len() <= MAX_FRACTION_LENGTH => format!("{text} ≈ {value}"),
+        Answer::Exact(_) | Answer::Between(..) if answer.is_certain() => format!("≈ {value}"),
         _ => text,
     }
+}
+
+/// An answer with six decimal places. A fraction just below 1 shows its distance from 1 instead, so
+/// that it is not mistaken for certainty.
+fn decimal(answer: &Answer) -> String {
+    if let Answer::Exact(fraction) = answer {
+        let gap = Answer::Exact(BigRational::one() - fraction).approximately().unwrap_or_default();
+        if gap > 0.0 && gap <= ROUNDING_ERROR {
+            return format!("1 − {gap:.1e}");
+        }
+    }
+    format!("{:.6}", answer.approximately().unwrap_or_default())
 }

@@ -136,7 +136,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     }
 
     /// The limits of an additional search, which may have to visit `known` states again.
-    fn budget(&self, known: usize) -> Limits {
+    pub(super) fn budget(&self, known: usize) -> Limits {
         let states = known + (self.limits.states / BUDGET_DIVISOR).max(MIN_BUDGET);
         Limits { states: states.min(self.limits.states), ..self.limits }
     }

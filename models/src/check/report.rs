@@ -187,9 +187,38 @@ pub enum CheckError {
     NeedsLossyNetwork(&'static str),
     /// `exact` or `simulate` was given a name that no property has.
     #[error(
-        "no property is named `{0}`; state its predicate with `sometimes` or `eventually_always`"
+        "no property is named `{name}`; the check has {known:?}; correct the name, \
+         or state its predicate with `sometimes` or `eventually_always`"
     )]
-    UnknownProperty(String),
+    #[non_exhaustive]
+    UnknownProperty {
+        /// The name that was given.
+        name: String,
+        /// The names of the check's properties.
+        known: Vec<&'static str>,
+    },
+    /// `exact` or `simulate` was given the name of an `always` property.
+    #[error(
+        "`{0}` is an invariant, but `exact` and `simulate` stop when a predicate first holds; \
+         check it with `explore`, or state its negation with `sometimes` to measure when it fails"
+    )]
+    InvariantAsGoal(&'static str),
+    /// `simulate` was given no cluster size.
+    #[error("at least one cluster size is needed; pass a list such as `[10, 100]`")]
+    NoSizes,
+    /// `exact` has reached a limit before it has found all states.
+    #[error(
+        "`exact` has reached its `limits`; it needs finitely many states, and ignores `bound`; \
+         use `simulate` if a counter keeps growing, and otherwise fewer nodes or higher `limits`"
+    )]
+    TooManyStates,
+    /// With unsynchronised clocks, `simulate` has too many events in one tick, or too many messages
+    /// in flight.
+    #[error(
+        "the simulation has too many events in one tick, or more messages in flight than `limits` \
+         allows; look for messages that multiply, and for a timer that is re-armed with 0 ticks"
+    )]
+    TooManyEvents,
     /// `exact` and `simulate` make all requests at the start, but `has_room` refuses the request
     /// with this index.
     #[error(
@@ -199,8 +228,8 @@ pub enum CheckError {
     NoRoomAtStart(usize),
     /// A round of `exact` or `simulate` has too many messages, or too many possible outcomes.
     #[error(
-        "a round in lockstep has too many messages or outcomes; use fewer nodes, or, if the nodes \
-         answer each other for ever, `simulate` with `unsynchronised` clocks"
+        "a round in lockstep has too many messages or outcomes; use fewer nodes, or raise `limits`; \
+         if the nodes answer each other for ever, `simulate` with `unsynchronised` clocks"
     )]
     RoundTooLarge,
     /// `simulate` was given more nodes than [`from_fn`](super::ClusterCheck::from_fn) can number.
@@ -215,7 +244,7 @@ pub enum CheckError {
 }
 
 /// The kinds of the stated properties that a search was to decide.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(super) struct OpenKinds {
     pub(super) invariants: bool,
     /// Invariants or `sometimes` properties.
@@ -230,6 +259,9 @@ thread_local! {
 }
 
 impl OpenKinds {
+    /// Selects all advice, for an error that comes from another thread or from an earlier search.
+    const ALL: Self = Self { invariants: true, safety: true, liveness: true };
+
     /// Makes the error's advice fit these kinds of properties.
     pub(super) fn attach_to(self, error: &CheckError) {
         if let CheckError::Explore(error) = error {
@@ -242,7 +274,7 @@ impl OpenKinds {
 /// advice on how to make the check smaller.
 fn with_advice(error: ExploreError) -> String {
     let ExploreError::Incomplete { states, limit, .. } = error else { return error.to_string() };
-    let open = LEFT_OPEN.get().filter(|it| it.0 == error).map(|it| it.1).unwrap_or_default();
+    let open = LEFT_OPEN.get().filter(|it| it.0 == error).map_or(OpenKinds::ALL, |it| it.1);
     let mut text =
         format!("incomplete: {states} states were found when the limit of {limit} was hit");
     if let Some(depth) = error.depth().filter(|_| open.invariants) {

@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rumormill_core::{Bias, Peer, Protocol, Ticks};
 
 use super::{CheckError, ClusterCheck};
+use crate::explore::PropertyKind::Always;
 use crate::random::count;
 use crate::{ClusterProperty, panic_message};
 
@@ -31,7 +32,7 @@ impl Default for Rounds {
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// For `exact` and `simulate`: the probability with which each message is lost, independently
-    /// of the others. The default is 0.
+    /// of the others. The default is 0. `explore`, `sample` and `stress` ignore it.
     pub fn loss_rate(mut self, probability: Bias) -> Self {
         self.rounds.loss = probability;
         self
@@ -51,8 +52,14 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     pub(super) fn property_named(&self, name: &str) -> Result<ClusterProperty<P, X>, CheckError> {
-        let found = self.properties.iter().find(|it| it.name == name);
-        found.cloned().ok_or_else(|| CheckError::UnknownProperty(name.into()))
+        match self.properties.iter().find(|it| it.name == name) {
+            Some(found) if found.kind == Always => Err(CheckError::InvariantAsGoal(found.name)),
+            Some(found) => Ok(found.clone()),
+            None => Err(CheckError::UnknownProperty {
+                name: name.into(),
+                known: self.properties.iter().map(|it| it.name).collect(),
+            }),
+        }
     }
 }
 

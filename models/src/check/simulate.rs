@@ -18,10 +18,12 @@ use crate::{ClusterProperty, ClusterState};
 const MAX_NODES: usize = 10_000_000;
 /// The limit on the number of rounds, and on the ticks of a period. It keeps the clock within 64 bits.
 const MAX_SPAN: usize = 100_000_000;
-/// A round in lockstep counts as endless if it has this many messages for each node,
-/// and [`MESSAGES_PER_PAIR`] more for each pair of nodes.
-const MESSAGES_PER_NODE: u64 = 10_000;
-const MESSAGES_PER_PAIR: u64 = 8;
+/// A round in lockstep, or a tick of unsynchronised clocks, counts as endless if it has this many
+/// events for each node, and [`EVENTS_PER_PAIR`] more for each pair of nodes.
+const EVENTS_PER_NODE: u64 = 10_000;
+const EVENTS_PER_PAIR: u64 = 8;
+/// An estimate of the bytes that the simulator needs to queue a message, besides the message itself.
+const MESSAGE_OVERHEAD: usize = 32;
 
 impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     /// Measures the rounds until the named property's predicate first holds. Makes one run for each
@@ -30,13 +32,15 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     /// The conditions are those of [`exact`](Self::exact), unless you ask for
     /// [`unsynchronised`](Self::unsynchronised) clocks. The predicate is evaluated after the requests,
     /// and after each round, up to [`max_rounds`](Self::max_rounds). No other property is checked.
+    /// Unlike `exact`, this method lets the protocol change its neighbours.
     ///
     /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
     ///
     /// # Errors
     /// - No property has this name, there are no sizes or no seeds, or a setting is invalid.
     /// - The protocol panics, or has no room for a request.
-    /// - A round in lockstep does not end.
+    /// - The property is an invariant.
+    /// - A round does not end, or its messages exceed the bytes of the [`limits`](Self::limits).
     #[doc(alias("sweep", "scale"))]
     pub fn simulate(
         &self,
@@ -62,7 +66,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     }
 
     fn validate_simulation(&self, sizes: &BTreeSet<u32>) -> Result<(), CheckError> {
-        within("the number of sizes", sizes.len(), 1..=MAX_NODES)?;
+        if sizes.is_empty() {
+            return Err(CheckError::NoSizes);
+        }
         within("`max_rounds`", self.rounds.limit as usize, 0..=MAX_SPAN)?;
         if let Timing::Unsynchronised { period, latency } = self.rounds.timing {
             within("the period", period.0 as usize, 1..=MAX_SPAN)?;
@@ -121,8 +127,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             waiting: BTreeSet::new(),
             answers: Vec::new(),
         };
-        let mut simulation = Simulation::new(self.setting(nodes), seed, &mut caller)
+        let mut simulation = Simulation::started(self.setting(nodes), seed, &mut caller)
             .expect("the setting is validated");
+        self.handle_until(0, &mut simulation, &mut caller)?;
         let mut requests = Vec::new();
         for (index, (node, request)) in self.requests.iter().enumerate() {
             let node = u32::from(*node);
@@ -139,7 +146,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         let mut evaluated_at = None;
         for round in 0..=self.rounds.limit {
             if round > 0 {
-                self.run_round(&mut simulation, &mut caller)?;
+                self.run_round(round, &mut simulation, &mut caller)?;
             }
             // A round without events costs no evaluation, which would visit every node.
             let events = simulation.tally().messages + simulation.tally().timers;
@@ -178,15 +185,15 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
 
     fn run_round(
         &self,
+        round: u32,
         simulation: &mut Simulation<X>,
         caller: &mut Caller<X>,
     ) -> Result<(), CheckError> {
-        if self.rounds.timing != Timing::Lockstep {
-            simulation.run_periods(1, caller);
-            return Ok(());
+        if let Timing::Unsynchronised { period, .. } = self.rounds.timing {
+            let end = u64::from(round) * u64::from(period.0) * PER_TICK;
+            return self.handle_until(end, simulation, caller);
         }
-        let nodes = u64::from(simulation.group().born());
-        let limit = nodes * (MESSAGES_PER_NODE + nodes * MESSAGES_PER_PAIR);
+        let limit = max_events(simulation.group().born()).min(self.max_in_flight());
         let mut messages = 0;
         // Losing all further messages ends the round.
         let mut is_lost = || {
@@ -196,6 +203,40 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         simulation.cycle(&mut is_lost, caller);
         if messages > limit { Err(CheckError::RoundTooLarge) } else { Ok(()) }
     }
+
+    /// Handles the queued events up to the time `end`. The limit on events applies to each tick,
+    /// because a long round can have any number of events in a correct protocol.
+    fn handle_until(
+        &self,
+        end: u64,
+        simulation: &mut Simulation<X>,
+        caller: &mut Caller<X>,
+    ) -> Result<(), CheckError> {
+        let limit = max_events(simulation.group().born());
+        let max_in_flight = self.max_in_flight();
+        let mut tick = 0;
+        let mut events = 0_u64;
+        let is_within_limits = |simulation: &Simulation<X>| {
+            let now = simulation.now() / PER_TICK;
+            events = if now == tick { events + 1 } else { 1 };
+            tick = now;
+            let tally = simulation.tally();
+            let finished = tally.messages + tally.lost + tally.fell_flat;
+            events <= limit && tally.sent <= finished + max_in_flight
+        };
+        let has_ended = simulation.handle_while(end, caller, is_within_limits);
+        if has_ended { Ok(()) } else { Err(CheckError::TooManyEvents) }
+    }
+
+    /// The number of messages that fit into the limit on memory.
+    fn max_in_flight(&self) -> u64 {
+        (self.limits.bytes / (size_of::<X::Message>() + MESSAGE_OVERHEAD)) as u64
+    }
+}
+
+fn max_events(nodes: u32) -> u64 {
+    let nodes = u64::from(nodes);
+    nodes * (EVENTS_PER_NODE + nodes * EVENTS_PER_PAIR)
 }
 
 /// Collects the answers to the check's calls.

@@ -207,9 +207,9 @@ impl Bounded {
         match &self.prefixes {
             Prefixes::Unbounded => write!(
                 f,
-                "\n  scope of {}: any number of messages in flight, then an empty network, then at most {}",
+                "\n  scope of {}: runs that, from some moment with an empty network on, have at most {} in flight",
                 quoted(liveness),
-                self.in_flight
+                count(self.in_flight as u64, "message")
             )?,
             Prefixes::GaveUp(why) => {
                 write!(

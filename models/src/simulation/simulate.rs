@@ -96,6 +96,17 @@ impl<X: Protocol<u32>> Simulation<X> {
         seed: u64,
         observer: &mut dyn Observer<X>,
     ) -> Result<Self, Refused> {
+        let mut simulation = Self::started(setting, seed, observer)?;
+        simulation.handle_until(0, observer);
+        Ok(simulation)
+    }
+
+    /// Starts the nodes, but leaves the events of time 0 in the queue.
+    pub(crate) fn started(
+        setting: Setting<X>,
+        seed: u64,
+        observer: &mut dyn Observer<X>,
+    ) -> Result<Self, Refused> {
         setting.check()?;
         let Setting { nodes, clock, period, network, faults, newcomer } = setting;
         let seeds = &mut seeded(seed);
@@ -113,7 +124,6 @@ impl<X: Protocol<u32>> Simulation<X> {
         for node in 0..simulation.group.born() {
             simulation.start(node, observer);
         }
-        simulation.handle_until(0, observer);
         Ok(simulation)
     }
 
@@ -237,6 +247,17 @@ impl<X: Protocol<u32>> Simulation<X> {
 
     /// Handles the queued events up to the time `end`.
     fn handle_until(&mut self, end: u64, observer: &mut dyn Observer<X>) {
+        self.handle_while(end, observer, |_| true);
+    }
+
+    /// Handles the queued events up to the time `end`, and asks `may_continue` after each of them.
+    /// Returns `false` as soon as `may_continue` does.
+    pub(crate) fn handle_while(
+        &mut self,
+        end: u64,
+        observer: &mut dyn Observer<X>,
+        mut may_continue: impl FnMut(&Self) -> bool,
+    ) -> bool {
         while let Some((time, due)) = self.driver.queue.next(end) {
             // In lockstep, an event that falls within a cycle is handled at the end of the cycle.
             self.driver.now = self.driver.now.max(time);
@@ -257,7 +278,11 @@ impl<X: Protocol<u32>> Simulation<X> {
                 }
                 Due::FaultEvent(fault_event) => self.inject(time, fault_event, observer),
             }
+            if !may_continue(self) {
+                return false;
+            }
         }
+        true
     }
 
     fn deliver(&mut self, to: u32, from: u32, message: X::Message, observer: &mut dyn Observer<X>) {

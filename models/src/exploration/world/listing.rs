@@ -154,6 +154,8 @@ impl Engine {
             let knows_all = peers.iter().all(|it| *it == summary.me || parts.view.contains(it));
             let shows_view = match self.rules.hosting {
                 Some(hosting) => summary.alive && !hosting.lazy_views,
+                // In the world of `ClusterCheck::exact`, all nodes always know each other.
+                None if self.rules.round_limit.is_some() => false,
                 None => !knows_all || parts.view.len() >= peers.len(),
             };
             if shows_view {

@@ -97,7 +97,7 @@ fn agree(all: &ClusterState<'_, ModelPeer, Commit>) -> bool {
 #[test]
 fn a_summary_says_which_part_of_a_run_is_bounded() -> Result<(), CheckError> {
     let summary = commit(None).eventually_always("all agree", agree).explore()?;
-    let scope = "scope of `all agree`: any number of messages in flight, then an empty network, then at most 2";
+    let scope = "scope of `all agree`: runs that, from some moment with an empty network on, have at most 2 messages in flight";
     assert!(!has_parts(summary.to_string(), &[scope]).contains("note"));
     Ok(())
 }

@@ -123,6 +123,43 @@ fn predicates_see_the_answers_to_calls() -> Result {
     Ok(())
 }
 
+/// Answers each message with two messages.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Flood;
+
+impl<P: Peer> Protocol<P> for Flood {
+    type Message = ();
+    type Timer = Never;
+    type Request = ();
+    type Notice = Never;
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, (): ()) {
+        context.send_to_neighbors((), 2);
+    }
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, _: P, (): ()) {
+        context.send_to_neighbors((), 2);
+    }
+}
+
+#[test]
+fn a_flood_ends_at_the_limit_on_events_or_on_memory() {
+    let simulate = |rounds, limits| {
+        ClusterCheck::<u32, _>::new(Flood)
+            .request(0, ())
+            .sometimes("never", |_| false)
+            .unsynchronised(PERIOD, PERIOD)
+            .max_rounds(rounds)
+            .limits(limits)
+            .simulate("never", [3], 0..1)
+            .err()
+    };
+    let tight = Limits { bytes: 1000, ..Limits::default() };
+    assert_eq!(simulate(10, Limits::default()), None);
+    assert_eq!(simulate(10, tight), Some(CheckError::TooManyEvents));
+    assert_eq!(simulate(20, Limits::default()), Some(CheckError::TooManyEvents));
+}
+
 #[test]
 fn bad_input_is_an_error() {
     let simulate =
@@ -131,6 +168,9 @@ fn bad_input_is_an_error() {
     let tight = Limits { states: 50, ..Limits::default() };
     for (error, message) in [
         (push().exact("typo", 1).err(), "no property is named `typo`"),
+        (push().exact("typo", 1).err(), r#"the check has ["all know"]"#),
+        (push().always("it", |_| true).exact("it", 1).err(), "`it` is an invariant"),
+        (push().always("it", |_| true).simulate("it", [2], 0..1).err(), "`it` is an invariant"),
         (push().nodes(7).exact("all know", 1).err(), "must be 2 to 6"),
         (push().exact("all know", usize::MAX).err(), "rounds must be 0 to 1000"),
         (push().request(0, ()).exact("all know", 1).err(), "refuses request 1"),
@@ -140,7 +180,7 @@ fn bad_input_is_an_error() {
         (relay(u32::MAX).exact("done", 1).err(), "too many messages"),
         (relay(0).simulate("done", [2], 4..5).err(), "as ordered (with 2 nodes and seed 4)"),
         (relay(u32::MAX).simulate("done", [2], 0..1).err(), "too many messages"),
-        (push().simulate("all know", [], 0..1).err(), "the number of sizes"),
+        (push().simulate("all know", [], 0..1).err(), "at least one cluster size"),
         (push().simulate("all know", [2], 0..0).err(), "at least one seed"),
         (simulate(push(), 0), "nodes must be 2 to"),
         (simulate(push().request(2, ()), 2), "the node of a request"),
