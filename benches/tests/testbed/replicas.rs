@@ -106,6 +106,19 @@ fn the_last_complete_replica_stays_until_another_has_caught_up() {
 }
 
 #[test]
+fn the_last_complete_replica_also_stays_for_a_member_that_is_briefly_silent() {
+    let mut testbed = write_beside_slow(local(3, 1));
+    drain(&mut testbed, WRITER);
+    testbed.run_for(5 * SECOND);
+    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    drain(&mut testbed, 2);
+    testbed.run_for(SECOND * 5 / 2);
+    testbed.impair(SLOW, Impairment::default());
+    assert!(testbed.run_until(60 * SECOND, |it| !it.is_running(2)));
+    assert_eq!(keys(&testbed, SLOW), KEYS);
+}
+
+#[test]
 fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
     let mut testbed = write_beside_slow(local(3, 1));
     testbed.leave(WRITER);

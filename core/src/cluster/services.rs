@@ -212,7 +212,7 @@ impl Services {
                 self.map.on_poll(cx, from, watermark, is_survey)
             }
             Frame::Extension(Extension::MapReport { have, replica, is_survey }) => {
-                self.map.on_report(from, have, replica, is_survey)
+                self.map.on_report(cx.now, from, have, replica, is_survey)
             }
             Frame::Extension(relayed) => {
                 return relay::receive(cx, &mut self.broadcast, &mut self.map, from, relayed);

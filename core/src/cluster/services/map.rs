@@ -356,6 +356,9 @@ impl MapService {
             return;
         }
         self.request(cx, Request::Expect(from, watermark));
+        if !is_survey {
+            self.succession.on_busy_writer(cx.now);
+        }
         let is_returning = self.catch_up.is_outdated(cx.view) || self.recovery.is_pending(cx.view);
         let replica = if self.machine().is_full() || cx.lifecycle.is_leaving() {
             ReplicaState::Unavailable
@@ -370,6 +373,7 @@ impl MapService {
 
     pub(super) fn on_report(
         &mut self,
+        now: Duration,
         from: SocketPeer,
         have: u64,
         replica: ReplicaState,
@@ -381,6 +385,8 @@ impl MapService {
             let is_behind = lacks_writes && self.polling.deadline().is_some();
             self.succession
                 .on_report(from, if is_behind { ReplicaState::CatchingUp } else { replica });
+        } else {
+            self.succession.on_busy_writer(now);
         }
     }
 

@@ -10,6 +10,9 @@
 //!
 //! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
 //! rely on the other.
+//!
+//! Only a busy writer leaves a replica behind. After such writes, a silent member counts as catching
+//! up until it answers or is declared failed. At other times, the node waits for it only briefly.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -42,12 +45,15 @@ pub(super) struct Succession {
     survey: Option<Survey>,
     /// When the node stops waiting regardless of progress.
     deadline: Option<Duration>,
+    /// When this node last learned of a busy writer, which may be the node itself.
+    busy_at: Option<Duration>,
 }
 
 struct Survey {
     /// The live members, each with its latest answer.
     replicas: BTreeMap<SocketPeer, Option<ReplicaState>>,
     rounds: usize,
+    follows_busy_writer: bool,
     next_round: Duration,
     /// When the survey began, or a member last fetched from this node.
     progressed_at: Duration,
@@ -60,6 +66,13 @@ impl Survey {
 
     fn successor(&self) -> Option<SocketPeer> {
         self.members_with(Some(ReplicaState::Complete)).next()
+    }
+
+    fn catching_up(&self) -> impl Iterator<Item = SocketPeer> {
+        // Before the second round, the members have had no time to answer.
+        let silent =
+            self.members_with(None).filter(|_| self.follows_busy_writer && self.rounds > 1);
+        self.members_with(Some(ReplicaState::CatchingUp)).chain(silent)
     }
 
     /// The members to ask in this round. A successor is asked again, since it may yet learn that it
@@ -83,8 +96,13 @@ impl Succession {
         if has_map && view.list().is_some() && !view.neighbors().any(is_earlier) {
             let members = view.neighbors().filter(|id| answers_polls(view, *id));
             let replicas = members.map(|id| (id, None)).collect();
-            self.survey =
-                Some(Survey { replicas, rounds: 0, next_round: view.now, progressed_at: view.now });
+            self.survey = Some(Survey {
+                replicas,
+                rounds: 0,
+                follows_busy_writer: self.busy_at.is_some_and(|at| view.now < at + LONGEST),
+                next_round: view.now,
+                progressed_at: view.now,
+            });
             self.end_by(view.now + LONGEST);
         }
     }
@@ -134,6 +152,10 @@ impl Succession {
         }
     }
 
+    pub(super) fn on_busy_writer(&mut self, now: Duration) {
+        self.busy_at = Some(now);
+    }
+
     pub(super) fn on_fetch(&mut self, now: Duration) {
         self.survey.iter_mut().for_each(|it| it.progressed_at = now);
     }
@@ -157,6 +179,6 @@ impl Succession {
     /// The members that are catching up, unless another member has a complete replica.
     fn dependents(&self) -> Vec<SocketPeer> {
         let unsettled = self.survey.iter().filter(|it| it.successor().is_none());
-        unsettled.flat_map(|it| it.members_with(Some(ReplicaState::CatchingUp))).collect()
+        unsettled.flat_map(Survey::catching_up).collect()
     }
 }
