@@ -40,6 +40,11 @@ pub(super) fn answers_polls(view: &NodeView, member: SocketPeer) -> bool {
     view.get(member).is_some_and(|it| it.announces(Capability::Watermarks))
 }
 
+/// Whether no other member answers. Such a member is never skipped.
+pub(super) fn is_sole_recipient(cx: &Cx<'_>, member: SocketPeer) -> bool {
+    !cx.view.neighbors().any(|other| other != member && cx.transport.paths.is_answering(other))
+}
+
 impl Pacing {
     pub(super) fn on_route(&mut self, view: &NodeView, route: &Route<SocketPeer>) {
         self.children = view.neighbors().map(|member| (member, 1)).collect();
@@ -64,14 +69,19 @@ impl Pacing {
         let answering = self.children.iter().filter(|(child, _)| paths.is_answering(**child));
         let recipients: usize = answering.map(|(_, count)| count).sum();
         let late: usize = behind.iter().filter_map(|child| self.children.get(child)).sum();
-        if 2 * late <= recipients {
+        let members = cx.view.neighborhood().peers().len();
+        let is_blocked = if is_sole_recipient(cx, behind[0]) {
+            paths.is_congested(members, &behind)
+        } else if 2 * late <= recipients {
             behind.retain(|member| !self.skippable.contains(member));
-            if !paths.is_congested(cx.view.neighborhood().peers().len(), &behind) {
-                return false;
-            }
+            paths.is_congested(members, &behind)
+        } else {
+            true
+        };
+        if is_blocked {
+            self.awaited = behind;
         }
-        self.awaited = behind;
-        true
+        is_blocked
     }
 
     /// Names the members that keep the writer waiting. If no recipient keeps up, the writer's own

@@ -3,7 +3,7 @@
 
 use alloc::borrow::Cow;
 
-use super::pacing::may_skip;
+use super::pacing::{is_sole_recipient, may_skip};
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
@@ -29,7 +29,9 @@ pub(super) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPe
         Message::Query(_) | Message::Answer(_) => Class::Repair,
     };
     let is_skipped = |member: &SocketPeer| {
-        cx.transport.paths.is_far_behind(*member, class) && is_skippable(cx.view, *member, &message)
+        cx.transport.paths.is_far_behind(*member, class)
+            && is_skippable(cx.view, *member, &message)
+            && !is_sole_recipient(cx, *member)
     };
     let mut recipients = Cow::from(to);
     if to.iter().any(is_skipped) {
