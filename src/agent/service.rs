@@ -137,7 +137,7 @@ impl Service {
                 .cluster
                 .path_stats(member.id())
                 .filter(|it| it.sent_packets > 0)
-                .map(Into::into),
+                .map(|stats| Box::new(stats.into())),
             ..Member::new(member, links.get(&member.id()))
         };
         members.iter().map(describe).collect()

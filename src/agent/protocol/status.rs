@@ -192,7 +192,7 @@ pub struct Member {
     pub clock_offset_ms: Option<i64>,
     /// The path to the member, once this node has sent data on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub path: Option<Path>,
+    pub path: Option<Box<Path>>,
 }
 
 /// The reliable channel to a member; see [`cluster::PathStats`].

@@ -17,7 +17,7 @@ pub(super) fn lines(members: &[Member]) -> Vec<String> {
 }
 
 fn line(member: &Member) -> Option<String> {
-    let path = member.path?;
+    let path = member.path.as_ref()?;
     let rtt = match member.rtt_ms.zip(path.min_rtt_ms) {
         Some((smoothed, least)) => format!("{smoothed:.2} ms (minimum {least:.2})"),
         None => "unknown".into(),
