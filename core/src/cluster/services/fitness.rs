@@ -4,10 +4,11 @@
 //! All members behind a slow relay lag, so the sender also looks for the member to *blame*.
 //!
 //! ```text
-//! when a member begins to lag, and then with exponential backoff
-//!   if its relay lags, too, then blame nobody
-//!   else if most children of its relay lag then blame the relay    ▷ The relay's uplink is slow
-//!   else blame the member
+//! for each lagging member whose relay does not lag
+//!   when the lag begins, and then with exponential backoff
+//!     if most children of the relay lag then blame the relay     ▷ The relay's uplink may be slow
+//!     unless several children make up that majority, blame the member
+//!   if the lag has lasted RECOVERY rounds then blame the member  ▷ A new relay has not helped
 //! ```
 //!
 //! Lagging members rank last, and the others by how recently they were blamed. Blame never expires,
@@ -67,13 +68,7 @@ impl Fitness {
             record.update(progress);
             self.members.insert(progress.member, record);
         }
-        for progress in recipients {
-            if self.members[&progress.member].needs_culprit()
-                && let Some(culprit) = self.culprit(progress, recipients)
-            {
-                self.members.entry(culprit).or_default().blamed_in = self.round;
-            }
-        }
+        recipients.iter().for_each(|it| self.assign_blame(it, recipients));
         self.demoted() != before
     }
 
@@ -87,18 +82,35 @@ impl Fitness {
         ranks.filter(|(_, rank)| *rank != Rank::default()).collect()
     }
 
-    fn culprit(
-        &self,
-        lagging: &Progress<SocketPeer>,
+    fn assign_blame(
+        &mut self,
+        progress: &Progress<SocketPeer>,
         recipients: &[Progress<SocketPeer>],
-    ) -> Option<SocketPeer> {
-        let Some(relay) = lagging.relay else { return Some(lagging.member) };
-        if self.rank(&relay).is_lagging {
-            return None;
+    ) {
+        let Progress { member, relay, .. } = *progress;
+        if relay.is_some_and(|it| self.rank(&it).is_lagging) {
+            return;
         }
+        if self.members[&member].lagged >= RECOVERY {
+            self.blame(member);
+        }
+        if !self.members[&member].needs_culprit() {
+            return;
+        }
+        let Some(relay) = relay else { return self.blame(member) };
         let children = recipients.iter().filter(|it| it.relay == Some(relay));
-        let late = children.clone().filter(|it| self.rank(&it.member).is_lagging);
-        Some(if 2 * late.count() > children.count() { relay } else { lagging.member })
+        let late = children.clone().filter(|it| self.rank(&it.member).is_lagging).count();
+        let are_most_late = 2 * late > children.count();
+        if are_most_late {
+            self.blame(relay);
+        }
+        if !are_most_late || late == 1 {
+            self.blame(member);
+        }
+    }
+
+    fn blame(&mut self, member: SocketPeer) {
+        self.members.entry(member).or_default().blamed_in = self.round;
     }
 }
 

@@ -221,14 +221,20 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Bypasses a relay. If the relay has the batch and is responsive, either end of the hop may be
-    /// at fault, so the child is bypassed, too.
+    /// at fault, so the child is bypassed, too. The relay is then spared if the child has the worse
+    /// rank. Otherwise degraded leaves would drive the healthy relays out of the tree.
     fn bypass(&mut self, relay: &Recipient, child: P) {
-        let Some(it) = decode(&relay.peer).and_then(|it| self.links.get_mut(&it)) else { return };
+        let Some(id) = decode(&relay.peer).filter(|it| self.links.contains_key(it)) else { return };
         let patience = self.settings.patience;
-        it.bypass.begin(patience);
-        it.bypass.is_suspect = true;
-        if it.outbox.is_acknowledged(relay.head.number) && !it.is_silent() {
+        let it = &self.links[&id];
+        let may_be_child = it.outbox.is_acknowledged(relay.head.number) && !it.is_silent();
+        if may_be_child {
             self.link(child).bypass.begin(patience);
+        }
+        if !may_be_child || self.rank(id) >= self.rank(child) {
+            let bypass = &mut self.link(id).bypass;
+            bypass.begin(patience);
+            bypass.is_suspect = true;
         }
     }
 

@@ -95,6 +95,11 @@ impl<P: Peer> Topics<P> {
         }
     }
 
+    pub(super) fn rank(&self, member: P) -> Rank {
+        let Role::Selective(ranks) = &self.role else { return Rank::default() };
+        ranks.get(&member).copied().unwrap_or_default()
+    }
+
     pub(super) fn demote(&mut self, ranks: Vec<(P, Rank)>) {
         if self.has_learned() {
             self.role = Role::Selective(ranks.into_iter().collect());
@@ -123,8 +128,8 @@ impl<P: Peer> Topics<P> {
             )
         });
         let mut route = Route::new(zone(me), recipients);
-        if let Role::Selective(ranks) = &self.role {
-            let rank = |it: &Recipient| ranks.get(&decode(&it.peer)?).copied();
+        if let Role::Selective(_) = self.role {
+            let rank = |it: &Recipient| decode(&it.peer).map(|member| self.rank(member));
             route.promote(self.settings.fanout, |it| rank(it).unwrap_or_default());
         }
         let children = Vec::from_iter(route.split(self.settings.fanout));
