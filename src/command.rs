@@ -20,7 +20,7 @@ use support::{logs, output, signals};
 /// How a subcommand ended, which determines the exit code.
 pub(crate) enum Outcome {
     /// The subcommand succeeded, and every property that it checked holds.
-    Holds,
+    Success,
     /// A property failed, or a replay differed.
     Fails,
     /// Nothing failed, but a limit was reached before everything was checked.
@@ -35,7 +35,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     fn of(holds: bool) -> Self {
-        if holds { Self::Holds } else { Self::Fails }
+        if holds { Self::Success } else { Self::Fails }
     }
 }
 
@@ -112,7 +112,7 @@ impl Command {
             // A shutdown signal arrived before all output was written.
             false if shuts_down_gracefully => {
                 output::warn_of_unwritten();
-                Ok(Outcome::Holds)
+                Ok(Outcome::Success)
             }
             false => signals::exit_interrupted(),
         }

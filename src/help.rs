@@ -46,7 +46,8 @@ pub(crate) fn grouped(command: Command) -> Command {
     rows.push((HELP.0, HELP.1.into()));
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
 
-    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let header = command.get_styles().get_header();
+    let literal = command.get_styles().get_literal();
     let group = |heading: &str| {
         let rows = rows.iter().filter(|(name, _)| heading_of(name) == heading);
         let line = |(name, about): &_| format!("\n  {literal}{name:width$}{literal:#}  {about}");

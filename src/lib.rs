@@ -74,7 +74,8 @@
 //! use rumormill::{Epoch, SocketPeer};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let (socket, start) = (UdpSocket::bind("127.0.0.1:0")?, Instant::now());
+//! let socket = UdpSocket::bind("127.0.0.1:0")?;
+//! let start = Instant::now();
 //! let epoch = Epoch(UNIX_EPOCH.elapsed()?.as_millis() as u64);
 //! let id = SocketPeer::new(socket.local_addr()?, epoch);
 //! let mut entropy = [0; 32];

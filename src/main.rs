@@ -43,7 +43,7 @@ fn main() -> ExitCode {
         },
     };
     let code = match arguments.command.run() {
-        Ok(command::Outcome::Holds | command::Outcome::Interrupted) => ExitCode::SUCCESS,
+        Ok(command::Outcome::Success | command::Outcome::Interrupted) => ExitCode::SUCCESS,
         Ok(command::Outcome::Fails) => ExitCode::from(1),
         Ok(command::Outcome::Incomplete) => ExitCode::from(3),
         #[cfg(unix)]

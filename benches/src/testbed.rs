@@ -325,7 +325,8 @@ impl Testbed {
 
     /// From now on, the application of a node takes this time for each event.
     pub fn read_slowly(&mut self, node: usize, time: Duration) {
-        (self.nodes[node].reading_time, self.nodes[node].reads_at) = (time, self.now + time);
+        self.nodes[node].reading_time = time;
+        self.nodes[node].reads_at = self.now + time;
         self.turn(node);
     }
 

@@ -16,7 +16,8 @@
 //! use rumormill::{Epoch, SocketPeer};
 //!
 //! // A real node takes its epoch from the clock, and its entropy from a secure generator.
-//! let (id, entropy) = (SocketPeer::new("192.0.2.2:7101".parse()?, Epoch(1)), [7; 32]);
+//! let id = SocketPeer::new("192.0.2.2:7101".parse()?, Epoch(1));
+//! let entropy = [7; 32];
 //! let seed = "192.0.2.1:7101".parse()?;
 //! let mut node = Endpoint::builder().seeds([seed]).start(id, &entropy, Duration::ZERO)?;
 //! node.broadcast(Duration::ZERO, "hello")?;

@@ -141,7 +141,8 @@ fn is_plain(text: &[u8]) -> bool {
     const DOT: u8 = 1;
     const OTHER: u8 = 2;
     static KINDS: [u8; 256] = {
-        let (mut kinds, mut byte) = ([OTHER; 256], b'!');
+        let mut kinds = [OTHER; 256];
+        let mut byte = b'!';
         while byte <= b'~' {
             kinds[byte as usize] = match byte {
                 b'.' => DOT,

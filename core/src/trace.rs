@@ -135,7 +135,8 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         let mut draws = Vec::new();
         self.handle(event.clone(), &mut Recorder::new(random, &mut draws), effects);
         let effects = effects.iter().collect();
-        let (event, draws) = (Cow::Owned(event), Cow::Owned(draws));
+        let event = Cow::Owned(event);
+        let draws = Cow::Owned(draws);
         Record::Step { node, event, draws, effects }.write(trace);
     }
 }
@@ -170,7 +171,8 @@ impl Replayed {
         }
         let replayed: Vec<_> = effects.iter().collect();
         if bytes_of(recorded) != bytes_of(&replayed) {
-            let (recorded, replayed) = (format!("{recorded:?}"), format!("{replayed:?}"));
+            let recorded = format!("{recorded:?}");
+            let replayed = format!("{replayed:?}");
             return Err(Difference::Effects { recorded, replayed });
         }
         self.steps += 1;
@@ -322,7 +324,8 @@ impl<P: Peer, X: Protocol<P>> Replay<P, X> {
         if bytes_of(recorded) == bytes_of(&replayed) {
             return Some(Ok(()));
         }
-        let (recorded, replayed) = (format!("{recorded:?}"), format!("{replayed:?}"));
+        let recorded = format!("{recorded:?}");
+        let replayed = format!("{replayed:?}");
         Some(Err(Difference::End { recorded, replayed }))
     }
 

@@ -10,7 +10,8 @@ use rumormill_core::keys::KeyRing;
 pub(crate) const TARGET: &str = "rumormill_tokio::driver";
 
 pub(crate) fn keys_changed(by: SocketPeer, ring: &KeyRing) {
-    let (by, keys) = (by.address(), ring.ids());
+    let by = by.address();
+    let keys = ring.ids();
     tracing::info!(target: "rumormill_tokio::rotation", %by, active = %keys[0], ?keys, "keys changed");
 }
 

@@ -37,7 +37,8 @@ impl Runtime {
         if let Some(handle) = application.clone().filter(|_| !wants_thread) {
             return Ok(Self { handle, application, thread: None });
         }
-        let ((reply, started), (users, user)) = (oneshot::channel(), watch::channel(()));
+        let (reply, started) = oneshot::channel();
+        let (users, user) = watch::channel(());
         let build =
             || Builder::new_current_thread().max_blocking_threads(POOL).enable_all().build();
         let run = move || match build() {
@@ -91,7 +92,8 @@ impl Runtime {
         // down drops the task without starting it. The callback is then still in the slot, and runs
         // on the blocking pool instead.
         let unstarted = Arc::new(Mutex::new(Some(callback)));
-        let (mut task, slot) = (JoinSet::new(), Arc::clone(&unstarted));
+        let mut task = JoinSet::new();
+        let slot = Arc::clone(&unstarted);
         task.spawn_on(async move { Some(take(&slot)?.await) }, application);
         match task.join_next().await? {
             Ok(result) => result,
@@ -103,7 +105,8 @@ impl Runtime {
         &self,
         callback: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        let (runtime, (_cancel_on_drop, cancelled)) = (self.clone(), oneshot::channel::<()>());
+        let runtime = self.clone();
+        let (_cancel_on_drop, cancelled) = oneshot::channel::<()>();
         let running = async move {
             tokio::select! {
                 biased;

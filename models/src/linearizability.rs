@@ -42,7 +42,8 @@ const MAX_ALIKE: usize = 1 << 10;
 /// }
 ///
 /// let mut tester = Tester::new(Sum(0));
-/// let (one, two) = (tester.call(1), tester.call(2));
+/// let one = tester.call(1);
+/// let two = tester.call(2);
 /// assert_eq!(tester.answer(two, 3), Ok(()));
 /// assert_eq!(tester.answer(one, 3), Err(HistoryError::NotLinearizable));
 /// ```

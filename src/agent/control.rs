@@ -143,7 +143,8 @@ async fn accept(mut socket: Socket, service: &Service, slots: &Slots) {
                 continue;
             }
         };
-        let (slot, service) = (slots.acquire().await, service.clone());
+        let slot = slots.acquire().await;
+        let service = service.clone();
         tokio::spawn(async move {
             match Client::of(client).serve(&slot, &service).await {
                 Err(error) if error.is::<Elapsed>() => count_slow(),

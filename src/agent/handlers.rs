@@ -84,7 +84,8 @@ impl Tasks {
 impl Handlers {
     /// Serves the handlers in tasks of the current runtime, so that starting a program does not delay the node.
     pub fn start(cluster: &Cluster, handlers: &[Handler]) -> Result<Self, ServiceError> {
-        let (mut queries, mut others) = (Tasks::default(), Tasks::default());
+        let mut queries = Tasks::default();
+        let mut others = Tasks::default();
         for handler in handlers {
             let source = Source::open(cluster, &handler.trigger)?;
             let tasks =
@@ -105,7 +106,8 @@ impl Handlers {
 /// Runs one handler until it is stopped. An event is taken only when a run can begin, which applies
 /// backpressure to the source.
 async fn serve(handler: Arc<Handler>, mut source: Source, mut running: watch::Receiver<()>) {
-    let (mut runs, pause) = (JoinSet::new(), source.gossip_interval());
+    let mut runs = JoinSet::new();
+    let pause = source.gossip_interval();
     loop {
         tokio::select! {
             biased;
@@ -118,7 +120,8 @@ async fn serve(handler: Arc<Handler>, mut source: Source, mut running: watch::Re
             () = sleep(pause), if !runs.is_empty() => source.report_progress(),
         }
     }
-    let (killed, waiting) = (runs.len(), source.close());
+    let killed = runs.len();
+    let waiting = source.close();
     runs.shutdown().await;
     if killed + waiting > 0 {
         tracing::warn!(

@@ -122,7 +122,8 @@ impl Service {
     }
 
     pub(super) fn members(&self) -> Vec<Member> {
-        let (members, links) = (self.cluster.members(), self.cluster.links());
+        let members = self.cluster.members();
+        let links = self.cluster.links();
         let Metrics {
             held_back_by, lagging_subscribers, skipped_subscribers, clock_offsets, ..
         } = self.cluster.metrics();
@@ -145,9 +146,12 @@ impl Service {
 
     pub(super) fn status(&self) -> Status {
         let cluster = &self.cluster;
-        let (members, messages) = (self.members(), cluster.recent_messages());
-        let (config, metrics) = (cluster.config(), cluster.metrics());
-        let (problem, prediction) = (cluster.readiness().err(), Prediction::new(&config));
+        let members = self.members();
+        let messages = cluster.recent_messages();
+        let config = cluster.config();
+        let metrics = cluster.metrics();
+        let problem = cluster.readiness().err();
+        let prediction = Prediction::new(&config);
         let reason = problem.filter(|problem| {
             matches!(
                 problem,

@@ -18,10 +18,11 @@ pub(crate) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
-    let (mut command, mut script) = (crate::Arguments::command(), Vec::new());
+    let mut command = crate::Arguments::command();
+    let mut script = Vec::new();
     // The script is generated into memory, because the generator panics on a write error such as a
     // broken pipe.
     clap_complete::generate(arguments.shell, &mut command, env!("CARGO_BIN_NAME"), &mut script);
     Output { json: false }.say(String::from_utf8(script)?.trim_end());
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }

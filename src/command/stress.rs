@@ -83,7 +83,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
     let Sweep { runs, coverage, failures } = arguments.sweep();
-    let (mut counterexample, mut exhausted) = (Vec::new(), None);
+    let mut counterexample = Vec::new();
+    let mut exhausted = None;
     let mut holds = failures.is_empty();
     if let Some((first, (_, scenario))) = failures.first_key_value() {
         let (unit, again) = match arguments.faults {
@@ -140,7 +141,8 @@ impl Arguments {
     fn sweep(&self) -> Sweep {
         let threads =
             self.threads.or(thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-        let (scenarios, is_over) = (Mutex::new(self.scenarios()), &AtomicBool::new(false));
+        let scenarios = Mutex::new(self.scenarios());
+        let is_over = &AtomicBool::new(false);
         let next = &|| scenarios.lock().ok().filter(|_| !is_over.load(Relaxed))?.next();
         let total =
             self.faults.map_or(format!(" of {}", count(self.runs.get())), |_| String::new());

@@ -2,9 +2,11 @@
 """Checks that `rumormill stress` finds faults that the node once had, or could easily have.
 
     tools/stress/seeded.py [BUG...]
+    tools/stress/seeded.py --match-only
 
 Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
 unless the command finds each of them, with a counterexample of at most 60 lines.
+With --match-only, it builds nothing, and only checks that each bug still matches the source.
 
 The copy also has a leak, which the soak must find:
 
@@ -110,7 +112,7 @@ BUGS = {
     ),
     "ready-before-it-is-known": Bug(
         "protocols/lifecycle/joining.rs",
-        "(self.step, self.is_due) = (Step::Announcing, true)",
+        "self.step = Step::Announcing;\n                self.is_due = true",
         "self.finish()",
     ),
     "a-flush-asks-no-member": Bug(
@@ -272,6 +274,24 @@ pub fn is_seeded(bug: &str) -> bool {
 """
 
 
+def patched_files() -> dict[str, str]:
+    """The text of each file of the core that gets a bug. Exits if a bug no longer matches."""
+    safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
+    texts: dict[str, str] = {}
+    outdated = []
+    for name, bug in [*BUGS.items(), *HOST_BUGS.items(), *safeguards, ("leak", LEAK)]:
+        path = ROOT / "core/src" / bug.file
+        text = texts.get(bug.file, path.read_text() if path.exists() else "")
+        if text.count(bug.right) != 1:
+            outdated.append(f"error: {name}: `{bug.right}` must occur once in {bug.file}")
+            continue
+        choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
+        texts[bug.file] = text.replace(bug.right, choice)
+    if outdated:
+        sys.exit("\n".join(outdated))
+    return texts
+
+
 def seed() -> None:
     """Copies the sources, and puts the bugs in."""
     shutil.rmtree(COPY, ignore_errors=True)
@@ -280,18 +300,8 @@ def seed() -> None:
     link = Path("models/suites/core")
     (COPY / link).unlink()
     (COPY / link).symlink_to((ROOT / link).resolve())
-    safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
-    outdated = []
-    for name, bug in [*BUGS.items(), *HOST_BUGS.items(), *safeguards, ("leak", LEAK)]:
-        path = COPY / "core/src" / bug.file
-        text = path.read_text() if path.exists() else ""
-        if text.count(bug.right) != 1:
-            outdated.append(f"error: {name}: `{bug.right}` must occur once in {bug.file}")
-            continue
-        choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
-        path.write_text(text.replace(bug.right, choice))
-    if outdated:
-        sys.exit("\n".join(outdated))
+    for name, text in patched_files().items():
+        (COPY / "core/src" / name).write_text(text)
     with (COPY / "core/src/lib.rs").open("a") as file:
         file.write(SWITCH)
 
@@ -322,6 +332,9 @@ def breaks_conformance(name: str) -> bool:
 
 def main() -> int:
     """Tries the given bugs, or all."""
+    if sys.argv[1:] == ["--match-only"]:
+        patched_files()
+        return 0
     seed()
     build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
     build += ["--no-default-features", "--features", "cli,stress"]

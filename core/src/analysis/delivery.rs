@@ -94,7 +94,8 @@ pub fn plan(requirement: &DeliveryRequirement, cluster: &Group) -> Result<Plan, 
     if size == 0 || !is_share(crashed) || !is_share(loss) {
         return Err(Refused::OutOfRange);
     }
-    let (others, alive) = (size - 1, f64::from(size) * (1.0 - crashed));
+    let others = size - 1;
+    let alive = f64::from(size) * (1.0 - crashed);
     let shortest = 2 * latency;
     let tries = tries(requirement.within.saturating_sub(shortest), period);
     let lost = 1.0 - (1.0 - loss) * (1.0 - loss);
@@ -173,7 +174,8 @@ fn spread(alive: f64, fanout: f64, loss: f64, needed: u32) -> Spread {
     let Ok(mut flood) = flood.hops() else {
         return Spread { hops: missing.min(1.0), missed: 0.0 };
     };
-    let (mut hops, mut asked) = (0.0, 0.0);
+    let mut hops = 0.0;
+    let mut asked = 0.0;
     while asked + 0.5 < missing {
         let Some(hop) = flood.next().filter(|hop| hop.asked > 0.01) else { break };
         hops += 1.0;

@@ -213,7 +213,9 @@ impl Iterator for Spread {
             Links::Symmetric => self.ends.hop(&flood, left, sender),
         };
         let asked = left * (1.0 - missed);
-        (self.left, self.senders, self.sender) = (left - asked, asked, flood.sender());
+        self.left = left - asked;
+        self.senders = asked;
+        self.sender = flood.sender();
         Some(Hop { messages: senders * sender.messages, asked })
     }
 }

@@ -120,7 +120,8 @@ fn sample((others, needed): (u32, u32), doubt: f64, silence: f64, most: u32) -> 
 /// The greatest value of `needed` for which [`question`](question()) finds a sample.
 #[must_use]
 pub fn most_shown(others: u32, doubt: f64, silence: f64, most: u32) -> u32 {
-    let (mut shown, mut too_many) = (0, others + 1);
+    let mut shown = 0;
+    let mut too_many = others + 1;
     while too_many - shown > 1 {
         let middle = shown.midpoint(too_many);
         let is_shown = question(others, middle, doubt, silence, most).is_some();
@@ -135,7 +136,8 @@ pub fn few_are_silent(asked: u32, silent: u32, silence: f64) -> f64 {
     if silence <= 0.0 || silent >= asked {
         return 1.0;
     }
-    let (asked, answer) = (f64::from(asked), libm::log1p(-silence));
+    let asked = f64::from(asked);
+    let answer = libm::log1p(-silence);
     let exactly = |silent: u32| {
         let silent = f64::from(silent);
         let each = silent * libm::log(silence) + (asked - silent) * answer;

@@ -227,7 +227,8 @@ impl Task {
     fn shortest(&self, degree: u8) -> Result<Plan, f64> {
         let flood = self.flood(degree);
         let bounds = LowerBounds::new(flood, self.spread()).take(self.limits.ttl.into());
-        let (mut hits, mut best) = (Hits::new(flood), 0.0);
+        let mut hits = Hits::new(flood);
+        let mut best = 0.0;
         for (ttl, asked) in (1..).zip(bounds) {
             hits.add(asked);
             let found = hits.of_at_least(self.needed, self.holders) - self.spread();
@@ -241,8 +242,10 @@ impl Task {
 
     /// The expected cost of a flood that reaches the goal with this probability.
     fn expected(&self, flood: Flood, ttl: u8, probability: f64) -> Plan {
-        let (others, arrives) = (flood.others(), 1.0 - flood.loss);
-        let (mut back, mut sent) = (1.0, 0.0);
+        let others = flood.others();
+        let arrives = 1.0 - flood.loss;
+        let mut back = 1.0;
+        let mut sent = 0.0;
         let degree = flood.degree as u8;
         let none =
             Plan { ttl, degree, probability, recall: 0.0, asked: 0.0, queries: 0.0, hits: 0.0 };
@@ -305,7 +308,8 @@ impl Iterator for LowerBounds {
 
     fn next(&mut self) -> Option<f64> {
         let Flood { size, view, degree, loss, .. } = self.flood;
-        let (size, arrives) = (f64::from(size), 1.0 - loss);
+        let size = f64::from(size);
+        let arrives = 1.0 - loss;
         self.hops += 1.0;
         let nats = libm::log(self.hops * (self.hops + 1.0) / self.spread);
         let messages = self.senders * self.copies;
@@ -317,7 +321,8 @@ impl Iterator for LowerBounds {
         let asked = of_messages.max(of_others);
         self.asked += asked;
         // A node does not send the query back, which may rule out one of its neighbours.
-        (self.senders, self.copies) = (asked, degree.min(view - 1).into());
+        self.senders = asked;
+        self.copies = degree.min(view - 1).into();
         Some(asked)
     }
 }
@@ -329,7 +334,8 @@ fn lower_bound(trials: f64, chance: f64, nats: f64) -> f64 {
         let fewer = (successes - 1.0) / trials;
         fewer < chance && trials * divergence(fewer, chance) >= nats
     };
-    let (mut sure, mut unsure) = (0.0, trials + 1.0);
+    let mut sure = 0.0;
+    let mut unsure = trials + 1.0;
     while unsure - sure > 1.0 {
         let middle = libm::floor((sure + unsure) / 2.0);
         if is_sure(middle) { sure = middle } else { unsure = middle }
@@ -371,7 +377,8 @@ impl Hits {
         if self.expected == 0.0 {
             return 0.0;
         }
-        let (others, asked) = (self.flood.others(), self.asked);
+        let others = self.flood.others();
+        let asked = self.asked;
         let drawn = Drawn { of: others, special: asked, drawn: holders.into() };
         let arrive = at_least(needed, self.expected / asked);
         let both = (needed..=holders).zip(arrive);
@@ -392,7 +399,8 @@ impl Drawn {
     /// The probability of this number of special elements: the hypergeometric distribution.
     fn exactly(&self, hits: f64) -> f64 {
         let &Self { of, special, drawn } = self;
-        let (plain, misses) = (of - special, drawn - hits);
+        let plain = of - special;
+        let misses = drawn - hits;
         if hits > special || misses > plain {
             return 0.0;
         }

@@ -64,7 +64,8 @@ pub fn counted(parts: &[u64], unit: u64, trim: usize) -> Option<Size> {
     parts.sort_unstable();
     let count = parts.len();
     let kept = parts.get(trim..count.checked_sub(trim)?).filter(|kept| !kept.is_empty())?;
-    let (least, greatest) = (kept[0], kept[kept.len() - 1]);
+    let least = kept[0];
+    let greatest = kept[kept.len() - 1];
     let sum: f64 = kept.iter().map(|&part| part as f64).sum();
     if least == 0 {
         return None;

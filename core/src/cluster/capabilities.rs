@@ -125,7 +125,8 @@ fn has_space(profile: &Profile, limit: usize) -> bool {
 /// first by dropping the receive window or the mark `mtu`. It returns an error if the tag still
 /// does not fit, or if the key is taken.
 pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, ConfigError> {
-    let (zone, limit) = (&config.zone, config.membership().longest_profile());
+    let zone = &config.zone;
+    let limit = config.membership().longest_profile();
     if zone.is_empty() && !has_space(&profile, limit) {
         return Ok(profile);
     }

@@ -452,7 +452,8 @@ impl Config {
             tags.extend(is_needed.then(|| (key.into(), text)));
         }
         let profile = Profile::new(&self.name, tags.iter().map(|(key, value)| (&**key, &**value)))?;
-        let (length, limit) = (profile.length(), self.membership().longest_profile());
+        let length = profile.length();
+        let limit = self.membership().longest_profile();
         if length > limit {
             return Err(ConfigError::ProfileTooLong { length, limit });
         }

@@ -168,7 +168,8 @@ impl Pending {
 impl<T> Pending<T> {
     pub(super) fn new(audience: Audience, now: Duration, timeout: Duration, data: T) -> Self {
         let Audience { members, share, excluded } = audience;
-        let (recipients, silent) = (members.len() as u32, members.into_iter().collect());
+        let recipients = members.len() as u32;
+        let silent = members.into_iter().collect();
         let until = Some(now.saturating_add(timeout));
         Self {
             data,
@@ -227,7 +228,8 @@ impl<T> Pending<T> {
     }
 
     fn reach(&self) -> Reach<SocketPeer> {
-        let (have, silent) = (self.have(), self.silent.iter().copied().collect());
+        let have = self.have();
+        let silent = self.silent.iter().copied().collect();
         Reach { have, of: self.recipients, doubt: Millionths::ZERO, silent }
     }
 

@@ -105,8 +105,9 @@ impl Endpoint {
         services: Services,
         start: lifecycle::Request<SocketPeer>,
     ) -> Self {
-        let (now, events, metrics) =
-            (view.now, EventSink::new(view.config.budget()), Metrics::default());
+        let now = view.now;
+        let events = EventSink::new(view.config.budget());
+        let metrics = Metrics::default();
         let mut endpoint = Self {
             view,
             host,
@@ -143,7 +144,8 @@ impl Endpoint {
         self.advance(now);
         self.adjust_flow();
         let accepts_chunks = !self.services.broadcast.inbound.is_full();
-        let (now, neighbors) = (self.view.now, self.view.neighborhood().peers());
+        let now = self.view.now;
+        let neighbors = self.view.neighborhood().peers();
         if let Some(from) =
             self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
         {
@@ -358,9 +360,10 @@ impl Endpoint {
     }
 
     pub(super) fn to_predecessor(&self) -> Predecessor {
-        let (members, broadcast) =
-            (self.lifecycle_view().members_to_remember(), &self.services.broadcast);
-        let (duplicates, skipped) = (broadcast.seen(&self.view), broadcast.history.handover());
+        let members = self.lifecycle_view().members_to_remember();
+        let broadcast = &self.services.broadcast;
+        let duplicates = broadcast.seen(&self.view);
+        let skipped = broadcast.history.handover();
         Predecessor { id: self.id(), members, duplicates, skipped }
     }
 }

@@ -54,7 +54,8 @@ pub struct Links {
 impl Member {
     /// A node of which only the identity is known.
     pub(super) fn new(id: SocketPeer, changed: Duration) -> Self {
-        let (profile, state) = (Profile::default(), MemberState::Alive);
+        let profile = Profile::default();
+        let state = MemberState::Alive;
         Self { id, profile, profile_limit: 0, state, incarnation: None, cause: None, changed }
     }
 

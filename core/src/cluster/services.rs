@@ -116,9 +116,11 @@ impl Services {
         map: MapService,
         hosting: Hosting,
     ) -> Self {
-        let (config, (placements, keys, search, size)) = (&view.config, Default::default());
-        let (topics, queries, gauges) =
-            (TopicsService::new(config), QueriesService::new(config), GaugesService::new(config));
+        let config = &view.config;
+        let (placements, keys, search, size) = Default::default();
+        let topics = TopicsService::new(config);
+        let queries = QueriesService::new(config);
+        let gauges = GaugesService::new(config);
         Self { broadcast, map, topics, queries, gauges, hosting, placements, keys, search, size }
     }
 
@@ -169,7 +171,8 @@ impl Services {
     }
 
     pub(super) fn unflushed(&self) -> Option<Unflushed> {
-        let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
+        let writes = self.map.unflushed();
+        let publications = self.topics.unflushed.clone();
         let shards = self.placements.unflushed.clone();
         let unstored_shards = self.placements.unstored.clone();
         let replicas = self.map.incomplete.clone();

@@ -30,13 +30,14 @@ impl Fixture {
     /// Creates node `me` without seeds, and with `others` on its member list. The node has started,
     /// but has not yet announced itself to them.
     pub(crate) fn started(me: u16, others: &[u16]) -> Self {
-        let (config, now) = (Config::default(), Duration::ZERO);
+        let config = Config::default();
+        let now = Duration::ZERO;
         let profile = config.announced_profile().expect("the defaults are valid");
         let mut node = config.node_with(profile, config.streams_on_paths(), peer(me), []);
         others.iter().for_each(|it| node.neighborhood.add(peer(*it)).expect("it is new"));
         Host::new(TICK, 0).step(now, &mut node, crate::Event::Start).for_each(drop);
-        let (mut view, (mut events, metrics)) =
-            (NodeView::new(config, node, now), Default::default());
+        let mut view = NodeView::new(config, node, now);
+        let (mut events, metrics) = Default::default();
         view.review(&mut events);
         let lifecycle = Lifecycle::new(&view, Trust::Joined, None, 0);
         let mut new = Self { view, lifecycle, transport: transport(me), events, metrics };

@@ -306,7 +306,8 @@ impl NodeView {
     pub(super) fn review(&mut self, events: &mut EventSink) {
         let revision = self.list_revision();
         if revision.is_none() || revision != self.revision {
-            (self.revision, self.has_changed) = (revision, true);
+            self.revision = revision;
+            self.has_changed = true;
             self.read_members(events);
         }
         if !self.is_overlay() {

@@ -82,7 +82,8 @@ impl<P: Peer> Neighborhood<P> {
     /// An empty view of the node `me`, with a capacity of `capacity` peers.
     #[must_use]
     pub fn new(me: P, capacity: u32) -> Self {
-        let (peers, failed) = (List::default(), Vec::new());
+        let peers = List::default();
+        let failed = Vec::new();
         Self { me, capacity, peers, failed, by_address: PeerIndex::default() }
     }
 

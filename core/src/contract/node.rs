@@ -65,8 +65,9 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         }
         let renewed = changes.len();
         let Self { neighborhood, protocol } = self;
-        let (neighborhood, changes, requests) =
-            (Access::Exclusive(neighborhood), &mut changes, &Cell::new(0));
+        let neighborhood = Access::Exclusive(neighborhood);
+        let changes = &mut changes;
+        let requests = &Cell::new(0);
         let context = &mut Context { neighborhood, changes, requests, random, out: effects };
         event.dispatch(protocol, context);
         let handled = context.changes.len();
@@ -134,7 +135,9 @@ fn beside<P: Peer, X: Protocol<P>>(
     handler: impl FnOnce(&mut Context<'_, P, X>),
 ) {
     effects.clear();
-    let (neighborhood, changes, requests) = (view.reborrow(), &mut Changes::new(), &Cell::new(0));
+    let neighborhood = view.reborrow();
+    let changes = &mut Changes::new();
+    let requests = &Cell::new(0);
     handler(&mut Context { neighborhood, changes, requests, random, out: effects });
 }
 

@@ -185,7 +185,9 @@ impl<R: Rng> FromRng<R> {
     /// rejected, so it is exactly uniform.
     fn sample(&mut self, already_chosen: u64, rounds: Range<u32>) -> u64 {
         loop {
-            let (mut chosen, mut bits, mut outcomes) = (already_chosen, self.0.next_u64(), 1);
+            let mut chosen = already_chosen;
+            let mut bits = self.0.next_u64();
+            let mut outcomes = 1;
             for last in rounds.clone() {
                 let product = u128::from(bits) * u128::from(last + 1);
                 let candidate = (product >> 64) as u32;
@@ -219,7 +221,8 @@ impl<R: Rng> Randomness for FromRng<R> {
         let mut chosen = Positions::new();
         let rounds = of - size as u32..of;
         if of <= WORD {
-            let (mut word, mut first) = (0, rounds.start);
+            let mut word = 0;
+            let mut first = rounds.start;
             while first < of {
                 let end = of.min(first + BATCH);
                 word = self.sample(word, first..end);

@@ -81,7 +81,8 @@ impl Datagrams {
         me: SocketPeer,
         secret: &[u8; 32],
     ) -> Result<Self, DriverError> {
-        let (DriverConfig { label, max_datagram, .. }, epoch) = (config, me.epoch());
+        let DriverConfig { label, max_datagram, .. } = config;
+        let epoch = me.epoch();
         config.validate(epoch)?;
         let gate = Gate { label: *label, epoch, max_datagram: *max_datagram };
         Ok(Self {
@@ -122,7 +123,8 @@ impl Datagrams {
         encode: impl FnOnce(&mut Writer<'_>) -> &'a [u8],
     ) {
         self.age_sessions(now);
-        let (first, tail) = (self.outbound.queue.end(), encode(&mut self.outbound.begin(MAGIC)));
+        let first = self.outbound.queue.end();
+        let tail = encode(&mut self.outbound.begin(MAGIC));
         self.outbound.finish(
             &mut self.sessions,
             to,

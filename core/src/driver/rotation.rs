@@ -159,7 +159,8 @@ impl Keys<'_> {
     /// Handles an event, and then any frames that the node sends to itself as a result. `key` is
     /// the secret key that arrived with the event's message, if any.
     fn run(&mut self, event: Event<SocketPeer, Machine>, key: Option<&Key>) {
-        let (from, mut loopback) = (self.rotation.node.me(), VecDeque::new());
+        let from = self.rotation.node.me();
+        let mut loopback = VecDeque::new();
         self.step(event, key, &mut loopback);
         while let Some(KeyFrame { message, key }) = loopback.pop_front() {
             self.step(Event::Message { from, message }, key.as_ref(), &mut loopback);

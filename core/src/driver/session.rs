@@ -181,7 +181,8 @@ impl Sessions {
         // Key rotation frames, recognisable by their different magic bytes, must never be sent in
         // plaintext.
         let is_secret = !frame[0].starts_with(&wire::MAGIC) && self.can_decrypt();
-        let (to, length) = (peer.to_contact(), frame.iter().map(|part| part.len()).sum());
+        let to = peer.to_contact();
+        let length = frame.iter().map(|part| part.len()).sum();
         if self.translation.needs_validation(to) {
             return Sealed::No;
         }

@@ -97,7 +97,8 @@ impl<T: Copy + PartialEq> Timers<T> {
 /// For a periodic timer that is overdue by `late`, returns the time until its next deadline and the
 /// number of skipped periods. For example, a 10 s timer that is 25 s late gives `(5 s, 2)`.
 fn rest_of_period(late: Duration, period: Duration) -> (Duration, u64) {
-    let (late, period) = (late.as_nanos(), period.as_nanos());
+    let late = late.as_nanos();
+    let period = period.as_nanos();
     if period == 0 {
         return (Duration::ZERO, 0);
     }

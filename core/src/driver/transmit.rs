@@ -290,7 +290,8 @@ impl TransmitQueue {
             // Release the excess memory that a burst has allocated.
             self.bytes.shrink_to(4 * HIGH_WATER);
         }
-        (self.round, self.last) = (0..0, 0..0);
+        self.round = 0..0;
+        self.last = 0..0;
         true
     }
 
@@ -309,7 +310,8 @@ fn total_length(datagrams: &[Datagram]) -> usize {
 /// destination, the same rule for fragmentation and the same length, except that the last may be
 /// shorter.
 fn batch_length(datagrams: &[Datagram], max_datagrams: usize) -> usize {
-    let (group, length) = (datagrams[0].group, datagrams[0].bytes.len());
+    let group = datagrams[0].group;
+    let length = datagrams[0].bytes.len();
     if group == HANDSHAKES {
         return 1;
     }

@@ -211,7 +211,8 @@ fn adopt<P: Peer>(context: &mut Context<'_, P, Adoption<P>>, newcomer: P) -> Res
     if view.knows_later(&newcomer) {
         return Err(Refusal::EarlierLife);
     }
-    let (is_known, is_full) = (view.knows(&newcomer), view.room() == 0);
+    let is_known = view.knows(&newcomer);
+    let is_full = view.room() == 0;
     let may_go = |peer: &P| !peer.answers_for(&newcomer) && !peer.is_contact();
     let others: Vec<P> = view.peers().iter().copied().filter(may_go).collect();
     let instead = context.choose(&others, 1).first().copied();

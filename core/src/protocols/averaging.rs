@@ -267,7 +267,11 @@ impl<P: Peer> Averaging<P> {
         let counts = self.own_count(context).into_iter().collect();
         let Self { value, .. } = *self;
         let held = Held { value, least: value, greatest: value, cut: u32::MAX, counts };
-        let (begun, exchange, met, kept, given_up) = (0, None, Vec::new(), Vec::new(), 0);
+        let begun = 0;
+        let exchange = None;
+        let met = Vec::new();
+        let kept = Vec::new();
+        let given_up = 0;
         self.stage = Stage::TakesPart(Part { time, held, begun, exchange, met, kept, given_up });
     }
 
@@ -327,7 +331,9 @@ impl<P: Peer> Averaging<P> {
             return;
         }
         exchange.tries += 1;
-        let (time, number, held) = (part.time, exchange.number, part.held.clone());
+        let time = part.time;
+        let number = exchange.number;
+        let held = part.held.clone();
         context.send(Message::Push { time, number, held }, &[exchange.with]);
         context.set_timer(self.settings.answer, Timer::Answer);
     }
@@ -470,7 +476,8 @@ impl<P: Peer> Part<P> {
         let Held { value: average, least, greatest, ref counts, .. } = self.held;
         let mut parts: Vec<u64> = counts.iter().map(|count| count.part).collect();
         parts.sort_unstable();
-        let (epoch, given_up) = (self.time.epoch, self.given_up);
+        let epoch = self.time.epoch;
+        let given_up = self.given_up;
         Averaged { epoch, average, least, greatest, parts, given_up }
     }
 }

@@ -299,7 +299,9 @@ impl<P: Peer> Cyclon<P> {
         let in_view = |peers: &[P]| -> Peers<P> {
             peers.iter().copied().filter(|peer| view.contains(peer)).collect()
         };
-        let (free, first, given) = (view.room(), in_view(first), in_view(given));
+        let free = view.room();
+        let first = in_view(first);
+        let given = in_view(given);
         let new = context.choose(&usable, free + first.len() + given.len());
         let mut leaving = new.len().saturating_sub(free);
         for list in [first, given] {

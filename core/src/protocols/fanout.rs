@@ -119,7 +119,8 @@ impl<T> Route<T> {
     /// The route of a sender in the zone `own`. The order of the recipients decides which of them relay.
     #[must_use]
     pub fn new(own: Zone, recipients: impl IntoIterator<Item = (Zone, T)>) -> Self {
-        let (mut route, mut zones) = (Self::default(), Vec::new());
+        let mut route = Self::default();
+        let mut zones = Vec::new();
         for (zone, recipient) in recipients {
             if zone == own {
                 route.local.push(recipient);
@@ -154,7 +155,8 @@ impl<T> Route<T> {
     /// Splits the route among at most `fanout` children, each with the recipients that it must
     /// serve (lines 2 to 4). A fanout of 0 counts as 1.
     pub fn split(self, fanout: usize) -> impl Iterator<Item = (T, Self)> {
-        let (Self { local, mut remote }, fanout) = (self, fanout.max(1));
+        let Self { local, mut remote } = self;
+        let fanout = fanout.max(1);
         let exits = remote.len().min(fanout - usize::from(!local.is_empty()));
         // With a fanout of 1, no share may be left for the remote zones. The payload then visits
         // the local recipients one by one, and the last of them forwards it to the remote zones.
@@ -257,7 +259,8 @@ fn promote_within<T>(zone: &mut [T], dependents: &[usize], rank: impl Fn(&T) -> 
 /// Splits items into at most `shares` runs whose lengths differ by at most one. Yields each run as
 /// its first item and the rest.
 fn divide<T>(items: Vec<T>, shares: usize) -> impl Iterator<Item = (T, Vec<T>)> {
-    let (mut items, mut shares) = (items.into_iter(), (1..=shares).rev());
+    let mut items = items.into_iter();
+    let mut shares = (1..=shares).rev();
     iter::from_fn(move || {
         let length = items.len().div_ceil(shares.next()?);
         Some((items.next()?, items.by_ref().take(length - 1).collect()))

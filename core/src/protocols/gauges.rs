@@ -125,7 +125,9 @@ impl<P: Peer> Gauges<P> {
         mut members: Vec<(P, Group)>,
         timeout: Ticks,
     ) {
-        let (id, me, mut report) = (self.next, context.me(), Report::default());
+        let id = self.next;
+        let me = context.me();
+        let mut report = Report::default();
         self.next.0 += 1;
         let own = members.extract_if(.., |(member, _)| *member == me).last();
         if let Some(((_, group), value)) = own.zip(self.values.get(&name)) {
@@ -167,7 +169,8 @@ impl<P: Peer> Gauges<P> {
         branch: &Branch<P>,
     ) {
         let timeout = Ticks(left.0 - (left.0 / 8).min(2 * self.settings.period.0));
-        let (name, members) = (name.clone(), branch.members.clone());
+        let name = name.clone();
+        let members = branch.members.clone();
         context.send(Message::Collect { id: *id, name, members, timeout }, &[branch.delegate()]);
     }
 

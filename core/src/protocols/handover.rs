@@ -184,7 +184,8 @@ impl<P: Peer> Handover<P> {
     }
 
     fn on_view(&mut self, context: &mut Cx<'_, P>, view: View<P>) {
-        let (me, before) = (context.me(), mem::replace(&mut self.view, view));
+        let me = context.me();
+        let before = mem::replace(&mut self.view, view);
         let view = &self.view;
         self.is_drained &= view.is_draining;
         self.inbound.retain(|from, _| view.others.contains(from));
@@ -273,7 +274,8 @@ impl<P: Peer> Handover<P> {
     /// `at_least` further releases, even if that exceeds the paced number. `settings.releases`
     /// remains a hard limit.
     fn release(&mut self, context: &mut Cx<'_, P>, at_least: u32) {
-        let (limit, most) = (self.pacing.limit(&self.settings), self.settings.releases);
+        let limit = self.pacing.limit(&self.settings);
+        let most = self.settings.releases;
         let full = self.outbound.iter().filter(|(_, it)| it.is_full(&self.settings)).map(|it| it.0);
         let mut receivers = BTreeSet::from_iter(full.chain(self.releasing.values()).copied());
         let mut is_throttled = false;
@@ -445,7 +447,8 @@ impl<P: Peer> Handover<P> {
         // Forget the chosen relays and the expected state size once all transfers are done. Both
         // may be outdated by the time that shards move again.
         if is_idle && self.releasing.is_empty() {
-            (self.routes, self.pacing) = (Routes::direct(), Pacing::new(&self.settings));
+            self.routes = Routes::direct();
+            self.pacing = Pacing::new(&self.settings);
         }
     }
 

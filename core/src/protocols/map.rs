@@ -388,8 +388,10 @@ impl<P: Peer> Map<P> {
         if is_other_synchronized {
             self.completeness.synchronize();
         }
-        (self.declined, self.is_full) = (0, false);
-        (self.backoff, self.overflows) = (0, 0);
+        self.declined = 0;
+        self.is_full = false;
+        self.backoff = 0;
+        self.overflows = 0;
     }
 
     /// Pauses anti-entropy after the driver has dropped a message for lack of memory, since an

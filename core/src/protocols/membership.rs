@@ -410,7 +410,8 @@ impl<P: Peer> Membership<P> {
             self.recall.begin(pause);
             let index = context.random(count) as usize;
             if let Some(member) = self.members().iter().filter(failed).nth(index) {
-                let (to, record) = (member.peer.to_contact(), member.record(false));
+                let to = member.peer.to_contact();
+                let record = member.record(false);
                 context.send(self.message(Kind::News, Vec::from([record])), &[to]);
             }
         }
@@ -606,7 +607,9 @@ impl<P: Peer> Protocol<P> for Membership<P> {
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         let me = context.me();
         let Some(own) = self.members.get(&me) else { return };
-        let (incarnation, version, most) = (own.incarnation, own.version, u32::MAX / 2);
+        let incarnation = own.incarnation;
+        let version = own.version;
+        let most = u32::MAX / 2;
         match request {
             Request::Describe(profile) if profile == own.profile => {
                 // The profile is unchanged, so only announce it again. Omit the digest: if it
@@ -664,7 +667,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         let profiles = |is_needed: fn(State) -> bool| {
             self.members().iter().filter(move |it| is_needed(it.state)).map(|it| &it.profile)
         };
-        let (live, failed) = (profiles(|it| it.is_live()), profiles(|it| it == State::Failed));
+        let live = profiles(|it| it.is_live());
+        let failed = profiles(|it| it == State::Failed);
         (self.members.failed() >= self.size()).then(|| majority::check(live, failed))?
     }
 

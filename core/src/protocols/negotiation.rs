@@ -173,7 +173,8 @@ impl Wire for Message {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (answers, mut table) = (frame.value()?, frame.list(MAX_PROTOCOLS, ProtocolId::decode)?);
+        let answers = frame.value()?;
+        let mut table = frame.list(MAX_PROTOCOLS, ProtocolId::decode)?;
         table.iter_mut().for_each(|it| it.name = it.name.detached());
         Ok(Self { answers, table })
     }

@@ -207,7 +207,8 @@ impl<T: Copy + Default> SendBuffer<T> {
         let chunk = self.cut(capacity.min(slots * limit), encode);
         let span = chunk.content.len().div_ceil(limit).max(1) as u8;
         let data = Data { number: self.next_number(), floor: self.floor, span, chunk };
-        let (state, serial) = (State::InFlight, self.serial);
+        let state = State::InFlight;
+        let serial = self.serial;
         for Data { chunk, .. } in data.clone().split() {
             self.in_flight += chunk.size();
             self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
@@ -243,11 +244,15 @@ impl<T: Copy + Default> SendBuffer<T> {
     fn transmit(&mut self, index: usize, at: T) -> Transmission {
         let sent = &mut self.flight[index];
         if sent.state == State::Lost {
-            (self.in_flight, self.lost) = (self.in_flight + sent.chunk.size(), self.lost - 1);
+            self.in_flight += sent.chunk.size();
+            self.lost -= 1;
         }
         sent.is_retransmitted = true;
-        (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, at);
-        let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
+        sent.state = State::InFlight;
+        sent.serial = self.serial;
+        sent.at = at;
+        let number = self.floor + index as u64;
+        let chunk = sent.chunk.clone();
         self.with_serial(Some(Data { number, floor: self.floor, span: 1, chunk }))
     }
 
@@ -270,7 +275,8 @@ impl<T: Copy + Default> SendBuffer<T> {
         if ack.echo >= self.serial {
             return false;
         }
-        let (floor, next_number) = (self.floor, self.next_number());
+        let floor = self.floor;
+        let next_number = self.next_number();
         for &(start, end) in core::iter::once(&(0, ack.next)).chain(&ack.ranges) {
             for number in start.max(floor)..end.min(next_number) {
                 let sent = &mut self.flight[(number - floor) as usize];
@@ -294,7 +300,8 @@ impl<T: Copy + Default> SendBuffer<T> {
             let reported = ack.ranges.last().filter(|_| ack.ranges.len() == RANGES);
             self.overtaken = (ack.echo, reported.map_or(u64::MAX, |(_, end)| *end));
         }
-        (self.timeouts, self.probe) = (0, None);
+        self.timeouts = 0;
+        self.probe = None;
         true
     }
 
@@ -334,7 +341,8 @@ impl<T: Copy + Default> SendBuffer<T> {
                 continue;
             }
             sent.state = State::Lost;
-            (self.in_flight, self.lost) = (self.in_flight - sent.chunk.size(), self.lost + 1);
+            self.in_flight -= sent.chunk.size();
+            self.lost += 1;
             let is_suspect = sent.is_retransmitted && sent.chunk.content.len() > SMALL;
             if is_suspect && sent.serial >= self.next_round {
                 self.large_losses = self.large_losses.saturating_add(1);
@@ -346,7 +354,8 @@ impl<T: Copy + Default> SendBuffer<T> {
     /// Schedules a probe, or abandons all chunks after `most` probes in a row. Returns whether it
     /// gave up.
     pub fn on_probe_timeout(&mut self, most: u8) -> bool {
-        (self.timeouts, self.probe) = (self.timeouts + 1, Some(Probe::Chunk));
+        self.timeouts += 1;
+        self.probe = Some(Probe::Chunk);
         let gives_up = self.timeouts > most;
         if gives_up {
             self.abandon();
@@ -366,9 +375,15 @@ impl<T: Copy + Default> SendBuffer<T> {
     /// count as dropped, too, since the receiver may be holding them behind a gap.
     pub fn abandon(&mut self) {
         self.dropped += self.flight.len() as u64 + u64::from(!self.rest.is_empty());
-        (self.floor, self.flight, self.rest) = (self.next_number(), VecDeque::new(), Bytes::new());
-        (self.in_flight, self.lost, self.timeouts, self.large_losses) = (0, 0, 0, 0);
-        (self.is_reordered, self.probe) = (false, None);
+        self.floor = self.next_number();
+        self.flight = VecDeque::new();
+        self.rest = Bytes::new();
+        self.in_flight = 0;
+        self.lost = 0;
+        self.timeouts = 0;
+        self.large_losses = 0;
+        self.is_reordered = false;
+        self.probe = None;
     }
 }
 

@@ -181,7 +181,8 @@ impl<P: Peer> PeriodicGossip<P> {
             Mode::PushPull => {
                 let half = self.settings.room() / 2;
                 let fitting = fitting(&rest, half);
-                let (have, rumors) = (self.latest(half), take(&mut rest, fitting));
+                let have = self.latest(half);
+                let rumors = take(&mut rest, fitting);
                 context.send(Message::Exchange { have, rumors }, &to);
             }
         }

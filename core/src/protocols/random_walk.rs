@@ -262,7 +262,9 @@ impl<P: Peer> RandomWalk<P> {
     /// Creates the protocol with no walks.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (awaited, carried, taken) = (Vec::new(), Vec::new(), VecDeque::new());
+        let awaited = Vec::new();
+        let carried = Vec::new();
+        let taken = VecDeque::new();
         Self { settings, next: 0, awaited, carried, taken }
     }
 
@@ -467,7 +469,9 @@ impl<P: Peer> RandomWalk<P> {
         };
         context.send(message.clone(), &[to]);
         if waits {
-            let (retried, detours, overdue) = (0, 0, false);
+            let retried = 0;
+            let detours = 0;
+            let overdue = false;
             self.carried.push(Carried { message, to, retried, detours, overdue });
         }
     }
@@ -508,7 +512,8 @@ impl<P: Peer> RandomWalk<P> {
             if end_may_come {
                 awaited.periods += 1;
             } else {
-                let (tag, failure) = (awaited.tag, Failure::Lost);
+                let tag = awaited.tag;
+                let failure = Failure::Lost;
                 context.notify(Notice::Failed { tag, failure });
             }
             end_may_come

@@ -218,7 +218,8 @@ impl<P: Peer> Prover<P> {
         recipients: Among<P>,
         goal: &Goal,
     ) -> Result<(Poll<P>, Followed<P>), Refusal> {
-        let (me, view) = (context.me(), context.neighborhood().peers());
+        let me = context.me();
+        let view = context.neighborhood().peers();
         let of_view = recipients == Among::Members;
         let (size, members) = match recipients {
             Among::Members => (view.len() as u32 + 1, view.to_vec()),
@@ -236,7 +237,8 @@ impl<P: Peer> Prover<P> {
         }
         let is_sample = members.len() as u32 + 1 < size;
         let own = u32::from(is_sample || members.len() as u32 + 1 == size);
-        let (others, most) = (size - own, self.settings.asked.min(members.len() as u32));
+        let others = size - own;
+        let most = self.settings.asked.min(members.len() as u32);
         let silence = self.settings.silence.into();
         let needed = goal.share.of(size);
         let allowed = !is_sample || goal.share <= MOST_OF_SAMPLE;
@@ -269,7 +271,8 @@ impl<P: Peer> Prover<P> {
             let asks = !self.ticking && leaving.poll.asks_all();
             let pause = self.settings.pause(context.neighborhood().peers().len());
             leaving.message.pause = if asks { pause } else { Ticks(0) };
-            let (payload, key) = (leaving.payload.clone(), asks.then_some(self.key));
+            let payload = leaving.payload.clone();
+            let key = asks.then_some(self.key);
             context.notify(Notice::Broadcast { payload, key });
             self.tick_later(context);
         }

@@ -262,7 +262,8 @@ impl<P: Peer> RollCall<P> {
     }
 
     fn begin_call(&mut self, context: &mut Context<'_, P, Self>) {
-        (self.is_busy, self.has_failure) = (true, false);
+        self.is_busy = true;
+        self.has_failure = false;
         self.uncalled = context.neighborhood().peers().to_vec();
         self.begin_round(context);
     }
@@ -276,7 +277,8 @@ impl<P: Peer> RollCall<P> {
                 member,
                 Probe { number: self.settings.list.numbers + self.next, misses: 0 },
             );
-            (self.called, self.next) = (self.called + 1, (self.next + 1) % self.settings.numbers);
+            self.called += 1;
+            self.next = (self.next + 1) % self.settings.numbers;
         }
         for (&to, &Probe { number, misses }) in &self.silent {
             context.send(Kind::Ping { number, prober: None }, &[to]);
@@ -308,8 +310,10 @@ impl<P: Peer> RollCall<P> {
 
     /// Counts a missed round for each silent member, and reports suspicions and failures.
     fn count_misses(&mut self, context: &mut Context<'_, P, Self>) {
-        let (list, view) = (&self.settings.list, context.neighborhood());
-        let (patience, size) = (u16::from(list.patience), view.peers().len() as u32 + 1);
+        let list = &self.settings.list;
+        let view = context.neighborhood();
+        let patience = u16::from(list.patience);
+        let size = view.peers().len() as u32 + 1;
         let limit = patience + suspicion::time_out(list, size, MAX_CONFIRMATIONS);
         let is_credible = self.is_credible();
         self.silent.retain(|member, _| view.contains(member));

@@ -124,7 +124,9 @@ impl<P: Peer> Protocol<P> for SampleAndCollide<P> {
                 context.notify(Notice::Failed(Failure::Busy));
             }
             Request::Estimate => {
-                let (seen, collisions, failures) = (Vec::new(), 0, 0);
+                let seen = Vec::new();
+                let collisions = 0;
+                let failures = 0;
                 self.estimate = Some(Estimate { seen, collisions, failures });
                 self.start_walks(context);
             }

@@ -214,7 +214,8 @@ impl<P: Peer> Search<P> {
         if is_taken || self.own.len() >= usize::from(self.settings.own) {
             return Err(Failure::TooMany);
         }
-        let (sequence, servers) = (self.begun, Vec::new());
+        let sequence = self.begun;
+        let servers = Vec::new();
         self.begun += 1;
         let own = Own { sequence, tag, mode, text, ring: 0, periods: 0, servers };
         self.ask(context, &own);
@@ -237,7 +238,9 @@ impl<P: Peer> Search<P> {
     fn ask(&self, context: &mut Context<'_, P, Self>, own: &Own<P>) {
         let Some(left) = own.mode.hops(own.ring) else { return };
         let id = Id { origin: context.me(), sequence: own.sequence };
-        let (ring, way, text) = (own.ring, own.mode.way(), own.text.clone());
+        let ring = own.ring;
+        let way = own.mode.way();
+        let text = own.text.clone();
         let query = Message::Query { id, left, ring, way, text };
         let chosen = next_hops(context, own.mode.copies(), id.origin);
         context.send(query, &chosen);
@@ -249,12 +252,14 @@ impl<P: Peer> Search<P> {
         own.retain_mut(|own| {
             own.periods = own.periods.saturating_add(1);
             if own.is_next_ring_due() {
-                (own.ring, own.periods) = (own.ring + 1, 0);
+                own.ring += 1;
+                own.periods = 0;
                 self.ask(context, own);
             }
             let goes_on = own.periods < self.settings.patience && !own.has_enough();
             if !goes_on {
-                let (tag, servers) = (own.tag, own.servers.len() as u16);
+                let tag = own.tag;
+                let servers = own.servers.len() as u16;
                 context.notify(Notice::Ended { tag, servers });
             }
             goes_on
@@ -305,7 +310,8 @@ impl<P: Peer> Search<P> {
         let known = self.received.iter_mut().find(|received| received.id == id);
         let goes_on = match known {
             Some(received) if ring > received.ring => {
-                (received.ring, received.periods) = (ring, 0);
+                received.ring = ring;
+                received.periods = 0;
                 true
             }
             Some(received) => way == Way::Walk && received.count_return(),

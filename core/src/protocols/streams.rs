@@ -240,7 +240,8 @@ impl<P: Peer> Streams<P> {
         }
         if let Some(accepted) = &mut self.reported {
             *accepted += 1;
-            let (origin, next) = (context.me(), *accepted);
+            let origin = context.me();
+            let next = *accepted;
             context.notify(Notice::Has { origin, first: 0, next, key });
         }
         let size = self.settings.part();
@@ -284,7 +285,8 @@ impl<P: Peer> Streams<P> {
     fn take_own(&mut self, context: &mut Context<'_, P, Self>, content: Content) {
         let Stream { sequence, key, silence, .. } = &mut self.streams[OWN];
         *silence = 0;
-        let (sequence, key) = (sequence.unwrap_or_default(), key.take());
+        let sequence = sequence.unwrap_or_default();
+        let key = key.take();
         self.take(context, OWN, Part { sequence, key, content });
     }
 
@@ -307,7 +309,8 @@ impl<P: Peer> Streams<P> {
         let Stream { origin, next: number, silence, .. } = *stream;
         stream.push(segment.clone());
         if slot != OWN {
-            (stream.copied, stream.key) = (stream.next, segment.key.or(stream.key));
+            stream.copied = stream.next;
+            stream.key = segment.key.or(stream.key);
         }
         if number == 0 {
             let fanout = self.fanout.whole() + usize::from(context.flip(self.fanout.fraction()));
@@ -338,7 +341,8 @@ impl<P: Peer> Streams<P> {
 
     /// Sends stored segments to the children that have granted credit for them.
     fn send_segments(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
-        let (stream, mut to) = (&mut self.streams[slot], Peers::new());
+        let stream = &mut self.streams[slot];
+        let mut to = Peers::new();
         while let Some(number) = stream.select_children(&mut to) {
             send_segment(context, stream, number, &to);
         }
@@ -437,13 +441,15 @@ impl<P: Peer> Streams<P> {
 
     /// Sends an acknowledgement and new credit to the parent.
     fn want(&mut self, context: &mut Context<'_, P, Self>, slot: usize, again: bool) {
-        let (credit, wants_any) = (self.credit(slot), self.wants_any(slot));
+        let credit = self.credit(slot);
+        let wants_any = self.wants_any(slot);
         let stream = &self.streams[slot];
         let asks_again = credit > 0 && (again || stream.supply.lacking > 0);
         let lost = if asks_again { stream.missing() } else { 0 };
         let Stream { origin, next, supply, .. } = &mut self.streams[slot];
         let Some(parent) = supply.source else { return };
-        (supply.acknowledged, supply.limit) = (*next, *next + u64::from(credit));
+        supply.acknowledged = *next;
+        supply.limit = *next + u64::from(credit);
         let next = if wants_any { ANY } else { *next };
         context.send(Message::Want { origin: *origin, next, credit, lost }, &[parent]);
     }

@@ -275,7 +275,8 @@ impl<P: Peer> Topics<P> {
             link.was_forgotten |= known < link.confirmed;
             link.confirmed = known.min(self.version);
         }
-        let (table, gaps) = (!link.is_current(), sent > link.received);
+        let table = !link.is_current();
+        let gaps = sent > link.received;
         if table || gaps {
             context.send(Message::Repair { table, gaps }, &[from]);
         }

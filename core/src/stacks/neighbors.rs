@@ -39,7 +39,9 @@ fn route_neighbors<P: Peer>(
 ) -> Route<Request<P>, Notice<P>> {
     match notice {
         neighbor_management::Notice::Wanted => {
-            let (tag, distance, mode) = (0, Distance::Usual, Mode::Plain);
+            let tag = 0;
+            let distance = Distance::Usual;
+            let mode = Mode::Plain;
             Route::Layer(Request::Walk(random_walk::Request { tag, distance, mode }))
         }
         other => Route::Application(Notice::Neighbors(other)),

@@ -155,7 +155,9 @@ impl<P: Peer> Request<P> {
     /// [`FIRST_TAG`].
     #[must_use]
     pub fn random_node(tag: u8) -> Self {
-        let (tag, distance, mode) = (tag.max(FIRST_TAG), Distance::InTurns, Mode::Plain);
+        let tag = tag.max(FIRST_TAG);
+        let distance = Distance::InTurns;
+        let mode = Mode::Plain;
         Self::Walk(random_walk::Request { tag, distance, mode })
     }
 
@@ -172,7 +174,9 @@ fn route_neighbors<P: Peer>(
 ) -> Route<Request<P>, Notice<P>> {
     match notice {
         neighbor_management::Notice::Wanted => {
-            let (tag, distance, mode) = (SEARCH, Distance::Usual, Mode::Plain);
+            let tag = SEARCH;
+            let distance = Distance::Usual;
+            let mode = Mode::Plain;
             Route::Layer(Request::Walk(random_walk::Request { tag, distance, mode }))
         }
         other => Route::Application(Notice::Neighbors(other)),

@@ -65,7 +65,8 @@ impl SectionRecorder {
     /// machines.
     pub(crate) fn new(section: Section, budget: &Budget, machine: &impl Serialize) -> Self {
         let state = postcard::to_allocvec(machine).ok().filter(|it| it.len() <= budget.left() / 2);
-        let (is_cut, steps) = (state.is_none(), state.unwrap_or_default());
+        let is_cut = state.is_none();
+        let steps = state.unwrap_or_default();
         budget.spend(steps.len());
         let mut recorder = Self { section, steps, budget: budget.clone(), view: None, draws: None };
         recorder.section.is_cut = is_cut;

@@ -114,7 +114,8 @@ pub fn replay_protocol<X: Protocol<SocketPeer>>(
 
 impl Section {
     pub(crate) fn built_in(machine: &str) -> Self {
-        let (machine, version) = (machine.into(), RELEASE.into());
+        let machine = machine.into();
+        let version = RELEASE.into();
         Self { machine, version, format: step::FORMAT, is_cut: false, steps: Bytes::new() }
     }
 

@@ -48,7 +48,9 @@ impl ViewChange {
     pub(super) fn between(old: Option<&View>, new: &View) -> Self {
         let mut rest = new.peers().iter().copied().peekable();
         let removed = peers(old).filter(|peer| rest.next_if_eq(peer).is_none()).collect();
-        let (me, capacity, failed) = (new.me(), new.capacity(), new.failed().into());
+        let me = new.me();
+        let capacity = new.capacity();
+        let failed = new.failed().into();
         Self { me, capacity, removed, appended: rest.collect(), failed }
     }
 
@@ -70,8 +72,10 @@ pub(super) fn digest(state: &impl Serialize) -> [u8; 32] {
 }
 
 pub(super) fn replay<X: Protocol<SocketPeer>>(section: &Section) -> Result<Replayed, SectionError> {
-    let (steps, effects) = (&mut &section.steps[..], &mut Effects::new());
-    let (mut done, mut view) = (Replayed { nodes: 1, ..Replayed::default() }, None);
+    let steps = &mut &section.steps[..];
+    let effects = &mut Effects::new();
+    let mut done = Replayed { nodes: 1, ..Replayed::default() };
+    let mut view = None;
     let mut machine: X = take(steps, 0)?;
     loop {
         let entry = done.steps;
@@ -81,7 +85,8 @@ pub(super) fn replay<X: Protocol<SocketPeer>>(section: &Section) -> Result<Repla
             Entry::End(_) if !steps.is_empty() => return Err(ReplayError::Garbled { entry }.into()),
             Entry::End(recorded) if recorded == digest(&machine) => return Ok(done),
             Entry::End(_) => {
-                let (machine, replayed) = (section.machine.clone(), format!("{machine:?}"));
+                let replayed = format!("{machine:?}");
+                let machine = section.machine.clone();
                 return Err(SectionError::State { machine, replayed });
             }
         }

@@ -30,7 +30,8 @@ impl Recycler {
     /// the buffer is less than half full, so that a short frame cannot hold on to a large buffer.
     pub(super) fn keep(&mut self, frame: Bytes) -> Bytes {
         let buffer = BytesMut::from(frame);
-        let (capacity, frame) = (buffer.capacity(), buffer.freeze());
+        let capacity = buffer.capacity();
+        let frame = buffer.freeze();
         if capacity >= SMALLEST {
             self.frames.push_back((frame.clone(), capacity));
             self.total += capacity;

@@ -460,7 +460,8 @@ impl Paths {
                 (path.incoming_in_lanes.entry(it).or_default(), &mut self.reassembling_in_lanes)
             }
         };
-        let (before, elsewhere) = (incoming.buffered(), self.allocated - incoming.allocated());
+        let before = incoming.buffered();
+        let elsewhere = self.allocated - incoming.allocated();
         let mut frame = incoming.join(fragment, *total < REASSEMBLY);
         // A frame counts as long only once it exceeds a whole datagram. Being incomplete is not
         // enough, since even a short frame may span two chunks.
@@ -569,7 +570,8 @@ impl Paths {
         let elsewhere = self.in_flight - *in_flight;
         sender.max_in_flight =
             self.budget.cap(budget::IN_FLIGHT, usize::MAX).saturating_sub(elsewhere).max(1);
-        let (lost, before) = (sender.reduce(now), sender.queued());
+        let lost = sender.reduce(now);
+        let before = sender.queued();
         let batch = full_batch(sender.bundle_size().unwrap_or(self.max_datagram));
         let mut left = batch;
         while left > 0
@@ -589,8 +591,10 @@ impl Paths {
         if receiver.ack_deadline().is_some_and(|at| at <= now) {
             send(&Packet { ack: receiver.take_ack(now), ..Packet::default() });
         }
-        (*in_flight, self.in_flight) = (sender.in_flight(), elsewhere + sender.in_flight());
-        (*is_ready, *queued) = (left == 0, *queued + sender.queued() - before);
+        *in_flight = sender.in_flight();
+        self.in_flight = elsewhere + sender.in_flight();
+        *is_ready = left == 0;
+        *queued = *queued + sender.queued() - before;
         self.ready.extend(is_ready.then_some(peer));
 
         let next = sender.deadline().into_iter().chain(receiver.ack_deadline()).min();
@@ -612,7 +616,8 @@ impl Paths {
         peer: SocketPeer,
         act: impl FnOnce(&mut Path) -> T,
     ) -> Option<T> {
-        let (is_full, guess) = (self.table.len() >= CAPACITY, || self.typical.as_guess());
+        let is_full = self.table.len() >= CAPACITY;
+        let guess = || self.typical.as_guess();
         let path = match self.table.entry(peer) {
             Entry::Vacant(_) if is_full && !self.exempt.contains(&peer) => return None,
             entry => entry.or_insert_with(|| {
@@ -643,7 +648,8 @@ impl Paths {
             self.watched.push(peer);
         }
         path.used_at = now;
-        let (queued, reordered) = (path.sender.queued(), path.receiver.buffered());
+        let queued = path.sender.queued();
+        let reordered = path.receiver.buffered();
         let result = act(path);
         self.queued = self.queued + path.sender.queued() - queued;
         self.reordered = self.reordered + path.receiver.buffered() - reordered;

@@ -22,7 +22,8 @@ pub(crate) fn transport(port: u16) -> Transport {
 
 /// Passes datagrams between two transports until both are silent. Returns the frames that each has got.
 pub(crate) fn exchange(now: Duration, mut ends: [(u16, &mut Transport); 2]) -> [Vec<Frame>; 2] {
-    let (mut arrived, mut silent) = ([Vec::new(), Vec::new()], 0);
+    let mut arrived = [Vec::new(), Vec::new()];
+    let mut silent = 0;
     for turn in (0..2).cycle() {
         let [(from, sender), (to, receiver)] = &mut ends;
         sender.paths.handle_timeout(now);

@@ -106,7 +106,8 @@ fn scan_once(
     publish: watch::Sender<Memory>,
 ) -> (PathBuf, watch::Sender<Memory>) {
     let titles = scan(&directory, limits, || publish.is_closed());
-    let (files, left_out) = (titles.titles(), titles.left_out());
+    let files = titles.titles();
+    let left_out = titles.left_out();
     tracing::debug!(directory = %directory.display(), files, ?left_out, "scanned");
     publish.send_replace(titles);
     (directory, publish)

@@ -84,7 +84,8 @@ impl Memory {
     /// # Errors
     /// When the text cannot be read to its end.
     pub fn read(text: impl BufRead) -> io::Result<Self> {
-        let (mut memory, mut line) = (Self::default(), Vec::new());
+        let mut memory = Self::default();
+        let mut line = Vec::new();
         for byte in text.bytes().chain([Ok(b'\n')]) {
             match byte? {
                 b'\n' | b'\r' => {

@@ -387,7 +387,8 @@ impl ClusterBuilder {
     /// # Errors
     /// If a setting is invalid, or the host has no such address or several.
     pub async fn advertised_ip(&self) -> Result<IpAddr, JoinError> {
-        let (builder, mut resolver) = (self.clone(), self.resolver()?);
+        let builder = self.clone();
+        let mut resolver = self.resolver()?;
         let locating = async move { builder.locate(&mut resolver, builder.bind.is_none()).await };
         Ok(self.runtime().await?.run(Box::pin(locating)).await?.1)
     }
@@ -413,8 +414,8 @@ impl ClusterBuilder {
     /// # Errors
     /// If a setting is invalid, the key file or the data directory cannot be used, or the socket cannot be bound.
     pub async fn start(self) -> Result<Cluster, JoinError> {
-        let (runtime, resolves_first) =
-            (self.runtime().await?, self.bind.is_none() || self.config.client);
+        let runtime = self.runtime().await?;
+        let resolves_first = self.bind.is_none() || self.config.client;
         runtime
             .clone()
             .run(Box::pin(async move { self.launch(&runtime, resolves_first).await }))
@@ -503,10 +504,12 @@ impl ClusterBuilder {
         let mut data = None;
         if let Some(directory) = self.data_dir.clone() {
             let (store, loaded) = Store::open(directory, endpoint, &self.network).await?;
-            (endpoint, data) = (loaded, Some(store));
+            endpoint = loaded;
+            data = Some(store);
         }
 
-        let (mut resolver, advertise) = (self.resolver()?, self.parsed_advertise()?);
+        let mut resolver = self.resolver()?;
+        let advertise = self.parsed_advertise()?;
         let (mut bind, ip) = self.locate(&mut resolver, resolves_first).await?;
         if let Network::Memory(_) = self.network {
             // The in-memory network has no NAT, so the node must bind the address that it
@@ -565,7 +568,8 @@ impl ClusterBuilder {
         resolver: &mut Resolver,
         resolves_first: bool,
     ) -> Result<(SocketAddr, IpAddr), JoinError> {
-        let (given, advertise) = (parse(&self.bind)?, self.parsed_advertise()?);
+        let given = parse(&self.bind)?;
+        let advertise = self.parsed_advertise()?;
         let needs_seeds = |bind| {
             advertise.fixed(bind).is_none()
                 && self.network.interfaces().is_ok_and(|host| advertise.needs_routes(bind, &host))
@@ -665,7 +669,8 @@ impl ClusterBuilder {
 
     async fn read_keys(&self) -> Result<Option<KeyRing>, KeyFileError> {
         let (None, Some(path)) = (&self.keys, &self.key_file) else { return Ok(self.keys.clone()) };
-        let (file, path) = (path.clone(), path.clone());
+        let file = path.clone();
+        let path = path.clone();
         let read = spawn_blocking(move || KeyRing::read(&file)).await;
         read.map_err(|error| KeyFileError::Unreadable { path, source: error.into() })?.map(Some)
     }

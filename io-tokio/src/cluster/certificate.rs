@@ -24,7 +24,8 @@ pub(super) fn watch(shared: &Arc<Shared>) {
     tokio::spawn(async move {
         let mut logged = None;
         while !node.lock().is_closed() {
-            let (reloaded, status) = (tls.reloaded(), tls.status());
+            let reloaded = tls.reloaded();
+            let status = tls.status();
             report(&node, &status);
             if let Some(warning) = &status.crl_warning
                 && status.crl_warning != logged

@@ -84,7 +84,8 @@ impl Cluster {
 
     /// Aggregates a gauge. By default it asks [all](Recipients::all) members, and waits for ten seconds.
     pub fn stats(&self, name: impl Into<String>) -> PendingStats {
-        let (cluster, name) = (self.clone(), name.into());
+        let cluster = self.clone();
+        let name = name.into();
         PendingStats { cluster, name, of: Recipients::all(), by: None, timeout: TIMEOUT }
     }
 }

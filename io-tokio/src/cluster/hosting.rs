@@ -105,7 +105,8 @@ impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
     /// If the node has left, or the protocol has stopped. The protocol may have stopped while
     /// handling this request.
     pub async fn request(&self, request: X::Request) -> Result<(), ProtocolError> {
-        let (shared, name) = (&self.cluster.shared, &self.name);
+        let shared = &self.cluster.shared;
+        let name = &self.name;
         let retrying = shared.retry(ProtocolError::is_transient, |state, now| {
             state.endpoint.protocol_request::<X>(now, name, &request)?;
             if X::IS_DURABLE { state.endpoint.durable_steps(name).map(Some) } else { Ok(None) }

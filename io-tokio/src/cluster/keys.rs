@@ -177,7 +177,8 @@ impl KeyStore {
         let (storage, store) = match (store, file) {
             (Some(store), _) => {
                 let (latest, keys) = watch::channel(None);
-                let (runtime, storing) = (shared.runtime.clone(), store_latest(node, store, keys));
+                let runtime = shared.runtime.clone();
+                let storing = store_latest(node, store, keys);
                 tokio::spawn(async move { runtime.run_callback(storing).await });
                 (Storage::Application, Self::Application(latest))
             }

@@ -88,8 +88,10 @@ impl Map {
         prefix: &str,
         after: &str,
     ) -> impl Iterator<Item = Item> + Send + use<> {
-        let (cluster, prefix) = (self.cluster.weak_clone(), prefix.to_owned());
-        let (mut page, mut after) = (vec::IntoIter::default(), after.to_owned());
+        let cluster = self.cluster.weak_clone();
+        let prefix = prefix.to_owned();
+        let mut page = vec::IntoIter::default();
+        let mut after = after.to_owned();
         iter::from_fn(move || {
             if page.len() == 0 {
                 let items: Vec<_> =

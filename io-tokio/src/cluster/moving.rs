@@ -18,7 +18,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Spawns a task that reports to the endpoint whether the host still has the node's IP address. An
 /// address that the host does not have at the start, as behind NAT, is not watched.
 pub(super) fn watch(shared: &Arc<Shared>) {
-    let (bound, advertised) = (shared.local_address, shared.id.address());
+    let bound = shared.local_address;
+    let advertised = shared.id.address();
     let needed = if bound.ip().is_unspecified() { advertised } else { bound };
     if needed.ip().is_loopback() || !shared.network.has_address(needed) {
         return;
@@ -56,8 +57,8 @@ impl Cluster {
     /// Unless the user named an interface or a subnet, the address must have a route to a peer.
     /// This avoids picking an unrelated address, such as that of a container bridge.
     fn successor(&self, advertise: &Advertise, bind: SocketAddr) -> Option<IpAddr> {
-        let (network, mut peers) =
-            (&self.shared.network, self.shared.lock().seeds.addresses.clone());
+        let network = &self.shared.network;
+        let mut peers = self.shared.lock().seeds.addresses.clone();
         peers.extend(self.members().iter().map(Member::address));
         let routes = routes(network, bind, &peers);
         let ip = advertise.choose(bind, &network.interfaces().ok()?, &routes).ok()?;

@@ -123,9 +123,10 @@ impl Placement {
             Err(PlacementError::Service(why)) if why.is_transient() => {}
             other => drop(other?),
         }
-        let (shared, name) = (Arc::clone(&self.cluster.shared), Arc::clone(&self.name));
-        let (ownership, number) =
-            (Ownership::new(shared.id), shared.lock().waiters.number_stream());
+        let shared = Arc::clone(&self.cluster.shared);
+        let name = Arc::clone(&self.name);
+        let ownership = Ownership::new(shared.id);
+        let number = shared.lock().waiters.number_stream();
         Ok(Rebalances { shared, name, owners, ownership, number })
     }
 }

@@ -87,7 +87,9 @@ impl Cluster {
     /// Asks members to run their handler of this name on a payload of up to 1 MiB. By default it asks
     /// [all](Recipients::all), including this node, and waits for ten seconds.
     pub fn query(&self, name: impl Into<String>, payload: impl Into<Bytes>) -> PendingQuery {
-        let (cluster, name, payload) = (self.clone(), name.into(), payload.into());
+        let cluster = self.clone();
+        let name = name.into();
+        let payload = payload.into();
         PendingQuery { cluster, name, payload, to: Recipients::all(), timeout: TIMEOUT }
     }
 
@@ -136,7 +138,8 @@ impl Cluster {
         }
         state.endpoint.add_handler(name)?;
         state.handlers.insert(name.into(), Arc::clone(&handler));
-        let (shared, handler) = (Arc::clone(&self.shared), Arc::downgrade(&handler));
+        let shared = Arc::clone(&self.shared);
+        let handler = Arc::downgrade(&handler);
         Ok(Some(Responding { shared, name: name.into(), handler }))
     }
 
@@ -195,7 +198,8 @@ where
 /// Runs a handler, and answers with its result. The box keeps the task small, since each nested
 /// future would have space for its own copy of the query.
 pub(super) async fn handle(shared: Arc<Shared>, handler: Handler, query: Box<Query>) {
-    let (id, limit) = (query.id, query.timeout);
+    let id = query.id;
+    let limit = query.timeout;
     let handling = shared.runtime.run_callback(async move { handler(*query).await });
     // The block creates its timer only if the handler has to wait. The timer must fire even if the
     // handler uses up the task's whole budget in each poll.

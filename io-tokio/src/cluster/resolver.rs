@@ -39,7 +39,8 @@ struct Name {
 
 impl Resolver {
     pub(super) fn new(seeds: Vec<Seed>, network: Network) -> Self {
-        let (mut addresses, mut names) = (Vec::new(), Vec::new());
+        let mut addresses = Vec::new();
+        let mut names = Vec::new();
         for seed in seeds {
             match seed {
                 Seed::Address(address) => addresses.push(address),
@@ -79,7 +80,8 @@ impl Resolver {
 
     /// Installs this resolver's seeds in the node, and keeps their addresses current.
     pub(super) fn follow(mut self, shared: &Arc<Shared>) {
-        let (node, bind) = (Arc::clone(shared), Some(shared.local_address));
+        let node = Arc::clone(shared);
+        let bind = Some(shared.local_address);
         shared.update(|state, now| {
             self.apply(state, now, bind);
             state.seeds.resolver = JoinSet::new();
@@ -120,7 +122,8 @@ impl Resolver {
     async fn resolve(&mut self, bind: Option<SocketAddr>, grace: Duration) {
         let mut lookups = JoinSet::new();
         for (index, name) in self.names.iter().enumerate() {
-            let (network, text) = (self.network.clone(), name.text.clone());
+            let network = self.network.clone();
+            let text = name.text.clone();
             lookups.spawn(async move { (index, network.resolve(text).await) });
         }
         loop {
@@ -141,7 +144,8 @@ impl Name {
                 // IPv4 first.
                 addresses.sort_unstable();
                 addresses.dedup();
-                (self.addresses, self.error) = (addresses, None);
+                self.addresses = addresses;
+                self.error = None;
                 return;
             }
             Ok(_) => io::Error::other("it has no address that the node's socket can reach"),

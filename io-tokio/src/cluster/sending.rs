@@ -52,7 +52,8 @@ impl Cluster {
     /// Up to 1,000 confirmations are in progress at a time; further calls wait. The node reserves some extra capacity,
     /// so that a backlog of messages with one requirement does not block messages with a different requirement.
     pub fn send(&self, payload: impl Into<Bytes>) -> ConfirmedSend {
-        let (cluster, payload) = (self.clone(), payload.into());
+        let cluster = self.clone();
+        let payload = payload.into();
         ConfirmedSend { cluster, payload, requirement: Requirement::default() }
     }
 

@@ -167,7 +167,8 @@ impl Shared {
             }
         }
 
-        let (state, _restore) = (self.lock(), Restore(LENT.replace(self)));
+        let state = self.lock();
+        let _restore = Restore(LENT.replace(self));
         read(&state.endpoint)
     }
 
@@ -253,7 +254,8 @@ impl Shared {
         is_transient: fn(&E) -> bool,
         mut attempt: impl FnMut(&mut State, Duration, Duration) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (time_left, mut last_error) = (countdown(limit), None);
+        let time_left = countdown(limit);
+        let mut last_error = None;
         let retrying = self.retry(is_transient, |state, now| {
             attempt(state, now, time_left()).inspect_err(|error| last_error = Some(error.clone()))
         });
@@ -304,6 +306,7 @@ impl Shared {
 /// Returns a function that reports how much of `limit` is left. The result never drops below a
 /// millisecond (or `limit`, if shorter), so that a last attempt has a usable timeout.
 pub(super) fn countdown(limit: Duration) -> impl Fn() -> Duration {
-    let (begun, shortest) = (Instant::now(), limit.min(Duration::from_millis(1)));
+    let begun = Instant::now();
+    let shortest = limit.min(Duration::from_millis(1));
     move || limit.saturating_sub(begun.elapsed()).max(shortest)
 }

@@ -109,7 +109,8 @@ impl Subscribers {
 
     pub(super) fn pop(&mut self, key: u64, waker: &Waker, task: &Notify) -> Poll<Option<Event>> {
         let subscriber = self.all.get_mut(&key).expect("only its stream removes a queue");
-        let (before, event) = (subscriber.queue.bytes(), subscriber.queue.pop());
+        let before = subscriber.queue.bytes();
+        let event = subscriber.queue.pop();
         if before / STEP != subscriber.queue.bytes() / STEP {
             task.notify_one();
         }

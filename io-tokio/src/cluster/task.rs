@@ -129,7 +129,8 @@ impl Task {
     /// Returns the next deadline (`None` once the endpoint is closed), and whether there is more to
     /// do at once.
     fn turn(&mut self, shared: &Shared) -> (Option<Duration>, bool) {
-        let (mut state, now) = (shared.lock(), shared.start.elapsed());
+        let mut state = shared.lock();
+        let now = shared.start.elapsed();
         shared.read_clock(&mut state, now);
         mem::swap(&mut self.answers, &mut lock(&shared.answers));
         self.answers.drain(..).for_each(|(id, result)| state.endpoint.answer(now, id, result));

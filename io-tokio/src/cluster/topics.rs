@@ -118,7 +118,8 @@ impl Subscription {
     /// publishers.
     #[doc(hidden)]
     pub fn attendance(&self) -> impl Fn(bool) + Send + use<> {
-        let (shared, id) = (Arc::clone(&self.shared), self.id);
+        let shared = Arc::clone(&self.shared);
+        let id = self.id;
         move |is_attended| shared.lock().endpoint.set_subscription_attended(id, is_attended)
     }
 

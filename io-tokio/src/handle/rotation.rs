@@ -57,7 +57,8 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// Returns a coordinator that rotates the key of the whole cluster.
     #[must_use]
     pub fn coordinator(&self) -> Coordinator<X> {
-        let (commands, slots) = (self.commands.downgrade(), Arc::clone(&self.key_operations));
+        let commands = self.commands.downgrade();
+        let slots = Arc::clone(&self.key_operations);
         Coordinator { me: self.peer, commands, slots }
     }
 }

@@ -125,8 +125,9 @@ impl<X: ConfirmDelivery> Handle<X> {
         recipients: Among<SocketPeer>,
         requirement: DeliveryRequirement,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + use<X> {
-        let (requests, confirmations, tick) =
-            (self.requests.clone(), self.confirmations.clone(), self.tick);
+        let requests = self.requests.clone();
+        let confirmations = self.confirmations.clone();
+        let tick = self.tick;
         let mut view = self.view.clone();
         async move {
             let mut goal = requirement.in_ticks(tick)?;

@@ -146,7 +146,8 @@ impl Bound {
             confirmations: Arc::new(Confirmations::new()),
             counters: count,
         };
-        let (confirmations, tick) = (Arc::downgrade(&channels.confirmations), config.tick);
+        let confirmations = Arc::downgrade(&channels.confirmations);
+        let tick = config.tick;
         let weak_commands = commands.downgrade();
         let local_address = udp.address();
         let config = config.driver(keys);

@@ -351,7 +351,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         if !self.is_flushed() {
             tracing::warn!(target: TARGET, "stopped before its last messages were acknowledged; they may be lost");
         }
-        let (trace, work) = (self.driver.take_trace(), self.counters().work);
+        let trace = self.driver.take_trace();
+        let work = self.counters().work;
         let (node, counters) = self.driver.finish();
         let counters = Counters { work, ..counters };
         self.channels.counters.send_replace(counters);

@@ -131,7 +131,8 @@ impl FromStr for Advertise {
         } else if let Ok(ip) = unbracketed.unwrap_or(text).parse() {
             Ok(Self::Ip(ip))
         } else if let Some((ip, prefix)) = text.split_once('/') {
-            let (ip, prefix) = (ip.parse().map_err(drop)?, prefix.parse().map_err(drop)?);
+            let ip = ip.parse().map_err(drop)?;
+            let prefix = prefix.parse().map_err(drop)?;
             (common_prefix(ip, ip) >= Some(prefix)).then_some(Self::Subnet(ip, prefix)).ok_or(())
         } else {
             let is_name = text.starts_with(char::is_alphabetic) && !text.contains(':');

@@ -107,7 +107,8 @@ impl Tcp {
         security: Security,
     ) -> io::Result<Self> {
         let socket = sockets::bind(address)?;
-        let (bound, (sender, inbox)) = (socket.local_addr()?, mpsc::channel(INBOX));
+        let bound = socket.local_addr()?;
+        let (sender, inbox) = mpsc::channel(INBOX);
         let advertised = match config.client {
             true => format::client_address(getrandom::u64().map_err(io::Error::other)?),
             false => advertise(bound.port()),
@@ -156,7 +157,8 @@ impl Tcp {
     /// Waits until a datagram may have arrived.
     pub(crate) async fn readable(&mut self) {
         if !self.has_buffered() {
-            (self.batch, self.consumed) = (self.inbox.recv().await, 0);
+            self.batch = self.inbox.recv().await;
+            self.consumed = 0;
         }
     }
 

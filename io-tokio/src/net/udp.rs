@@ -106,7 +106,8 @@ impl Udp {
             socket.try_io(Interest::READABLE, || {
                 state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
             })?;
-            ([*batch], *consumed) = (received, 0);
+            [*batch] = received;
+            *consumed = 0;
         }
         let start = *consumed;
         *consumed = batch.len.min(start + batch.stride);

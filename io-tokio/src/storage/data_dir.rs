@@ -240,7 +240,9 @@ impl Writer {
     }
 
     async fn run(self, shared: &Shared) {
-        let (contents, mut is_last, mut had_failed) = (self.contents, false, false);
+        let contents = self.contents;
+        let mut is_last = false;
+        let mut had_failed = false;
         while !is_last {
             let next = shared.wait(|state, _| {
                 is_last = state.is_closed();

@@ -48,7 +48,8 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
             .requests_in_order(self.hosting.requests_in_order)
             .settle_within(self.settle_within)
             .observe_for(self.observe_for);
-        (check.new_addresses, check.allows_contacts) = (self.hosting.new_addresses, false);
+        check.new_addresses = self.hosting.new_addresses;
+        check.allows_contacts = false;
         check.has_disks = self.start.codec.is_some();
         let runs = accept(check.run_target(&Typed {
             start: self.start.clone(),

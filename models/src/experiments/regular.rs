@@ -113,7 +113,8 @@ impl Links {
         ] {
             self.replace(at, from, to);
         }
-        (self.ends[link], self.ends[partner]) = ((one, first), (other, second));
+        self.ends[link] = (one, first);
+        self.ends[partner] = (other, second);
         true
     }
 

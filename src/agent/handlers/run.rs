@@ -64,9 +64,11 @@ impl Program {
     ) -> Result<Bytes, Failure> {
         let (_awaited, mut child) = orphans::spawn(&mut self.command(variables))?;
         let group = ProcessGroup::of(&child);
-        let (stdin, stdout, stderr) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let (mut output, mut error_output) = (Vec::new(), Vec::new());
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take();
+        let stderr = child.stderr.take();
+        let mut output = Vec::new();
+        let mut error_output = Vec::new();
         let status = {
             let mut reading = pin!(async {
                 let reply = read_reply(stdout.zip(self.max_output), &mut output);
@@ -78,7 +80,8 @@ impl Program {
                 }
                 future::pending().await
             });
-            let (mut expired, mut is_read) = (pin!(sleep(self.timeout)), false);
+            let mut expired = pin!(sleep(self.timeout));
+            let mut is_read = false;
             let status = loop {
                 tokio::select! {
                     biased;

@@ -45,7 +45,8 @@ impl Source {
                 Stream::Queries(queries)
             }
             Trigger::Topic(pattern) => {
-                let (cluster, pattern) = (cluster.weak_clone(), pattern.clone());
+                let cluster = cluster.weak_clone();
+                let pattern = pattern.clone();
                 Stream::Subscribing(Box::pin(
                     async move { cluster.subscribe(pattern.as_str()).await },
                 ))

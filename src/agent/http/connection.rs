@@ -100,7 +100,8 @@ pub(super) async fn serve(
     let progress = &Progress::default();
     let routes = service_fn(|request: hyper::Request<Incoming>| {
         progress.phase.send_replace(Phase::Busy);
-        let (version, has_body) = (request.version(), !request.body().is_end_stream());
+        let version = request.version();
+        let has_body = !request.body().is_end_stream();
         let wants_problem = problem::is_accepted(request.headers());
         let request = request.map(|body| Upload::new(body, progress.input_ended.subscribe()));
         async move {
@@ -204,7 +205,8 @@ impl Progress {
 impl<S> Socket<'_, S> {
     /// Resolves to an error once the client has not read for too long.
     fn poll_timeout(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
-        let (seconds, client) = (ready!(self.poll_stall(context)).as_secs(), self.client);
+        let seconds = ready!(self.poll_stall(context)).as_secs();
+        let client = self.client;
         tracing::warn!(
             "disconnected the HTTP client {client}, which has taken no data for {seconds} s; it misses the rest of its response"
         );

@@ -47,7 +47,8 @@ pub(super) async fn respond(
     let Some((route, name)) = Route::of(head.uri.path()) else {
         return text(StatusCode::NOT_FOUND, &unknown(head.uri.path()));
     };
-    let (access, allowed) = (route.access(&head.method), route.methods());
+    let access = route.access(&head.method);
+    let allowed = route.methods();
     let grant = match guard.check(&head, access) {
         Ok(grant) => grant,
         Err(refusal) => {

@@ -16,7 +16,8 @@ impl Exchange {
     /// `GET /members`: the members with all of the given tags and one of the given states, sorted
     /// by address.
     pub(super) fn members(mut self) -> Result<Response, Failure> {
-        let (tags, mut states) = (self.query.tags()?, Vec::new());
+        let tags = self.query.tags()?;
+        let mut states = Vec::new();
         while let Some(name) = self.query.take::<String>("state")? {
             let state = State::ALL.into_iter().find(|state| state.name() == name);
             let names = State::ALL.map(State::name).join(", ");
@@ -35,7 +36,8 @@ impl Exchange {
     }
 
     pub(super) fn owners(mut self, key: String) -> Result<Response, Failure> {
-        let (placement, count) = (self.query.take("placement")?, self.query.take("count")?);
+        let placement = self.query.take("placement")?;
+        let count = self.query.take("count")?;
         let refuse_stale = self.query.refuse_stale()?;
         self.query.finish()?;
         match self.service.owners(Locate { key, placement, count, refuse_stale }) {

@@ -42,7 +42,8 @@ pub(super) fn is_broadcast_parameter(name: &str) -> bool {
 }
 
 fn broadcast_requirement(mut query: Query) -> Result<Option<Confirmation>, Failure> {
-    let (doubt, processed) = (query.take("doubt")?, query.flag("processed")?);
+    let doubt = query.take("doubt")?;
+    let processed = query.flag("processed")?;
     let implied =
         (doubt.is_some() || processed).then(|| Confirmation::of_all(Confirmation::WITHIN));
     let wanted = query.into_requirement()?.or(implied);
@@ -61,7 +62,8 @@ fn check(wanted: &Confirmation) -> Result<(), Failure> {
 
 impl Exchange {
     pub(super) async fn broadcast(self, body: Upload) -> Result<Response, Failure> {
-        let (wanted, service) = (broadcast_requirement(self.query)?, self.service);
+        let wanted = broadcast_requirement(self.query)?;
+        let service = self.service;
         let message = read(body, MAX_MESSAGE).await?;
         if message.is_empty() {
             return Err(Failure::invalid("the message is empty; nothing was sent"));

@@ -25,7 +25,8 @@ pub(super) fn is_accepted(headers: &HeaderMap) -> bool {
 /// Converts a plain-text error into problem details. Any other response stays as it is.
 pub(super) fn convert(response: &mut Response) {
     let Some(Detail(detail)) = response.extensions_mut().remove() else { return };
-    let (status, title) = (response.status().as_u16(), response.status().canonical_reason());
+    let status = response.status().as_u16();
+    let title = response.status().canonical_reason();
     let problem =
         json!({"type": "about:blank", "title": title, "status": status, "detail": detail});
     let (head, body) = content(PROBLEM, line(&problem)).into_parts();

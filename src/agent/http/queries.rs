@@ -55,7 +55,8 @@ impl Exchange {
     }
 
     pub(super) async fn stats(mut self, name: String) -> Result<Response, Failure> {
-        let (by, of) = (self.query.take("by")?, self.query.into_selection()?);
+        let by = self.query.take("by")?;
+        let of = self.query.into_selection()?;
         let stats = self.service.stats(Collect { name, by, of }).await?;
         Ok(marked(json(&stats), stats.stale.as_ref()))
     }
@@ -71,7 +72,9 @@ impl Source for Document {
                 format!("{}{}", if self.members > 1 { "," } else { "" }, line(&reply))
             }
             None => {
-                let (members, answered, failed) = (self.members, self.answered, asked.failed);
+                let members = self.members;
+                let answered = self.answered;
+                let failed = asked.failed;
                 let stale = Staleness::field(Staleness::of(asked.replies.freshness()).as_ref());
                 self.asked = None;
                 format!(

@@ -130,8 +130,10 @@ impl Query {
 
     /// Parses the remaining parameters as a selection of the members that a query is sent to.
     pub(super) fn into_selection(mut self) -> Result<Selection, BadUrl> {
-        let (tags, member) = (self.tags()?, self.take("member")?);
-        let (all, within_ms) = (self.flag("all")?, self.take("within_ms")?);
+        let tags = self.tags()?;
+        let member = self.take("member")?;
+        let all = self.flag("all")?;
+        let within_ms = self.take("within_ms")?;
         let refuse_stale = self.refuse_stale()?;
         self.finish().map(|()| Selection { tags, member, all, within_ms, refuse_stale })
     }

@@ -168,7 +168,8 @@ impl HttpListener {
     /// # Panics
     /// Outside a tokio runtime.
     pub fn serve(self, cluster: &Cluster) -> HttpServer {
-        let (server, service) = (self.server.clone(), Service::new(cluster));
+        let server = self.server.clone();
+        let service = Service::new(cluster);
         #[cfg(feature = "tls")]
         let service = service.with_https(server.certificate.clone());
         tokio::spawn(async move {
@@ -189,8 +190,10 @@ impl HttpListener {
                         tracing::debug!(%error, "cannot set the options of a connection");
                     }
                     let local = stream.local_addr().unwrap_or(self.server.address);
-                    let (client, slot) = (Client::new(from), self.server.slots.acquire().await);
-                    let (guard, service) = (Arc::clone(&self.server.guard), service.clone());
+                    let client = Client::new(from);
+                    let slot = self.server.slots.acquire().await;
+                    let guard = Arc::clone(&self.server.guard);
+                    let service = service.clone();
                     tokio::spawn(async move {
                         tokio::select! {
                             biased;

@@ -47,7 +47,8 @@ impl Source for Updates {
         let now = by_name(&self.service.status());
         self.next_poll = Instant::now() + PAUSE;
         let patch = patch(&self.shown, &now).or((self.quiet == QUIET).then(|| json!({})));
-        (self.shown, self.quiet) = (now, if patch.is_some() { 0 } else { self.quiet + 1 });
+        self.shown = now;
+        self.quiet = if patch.is_some() { 0 } else { self.quiet + 1 };
         Some(patch.map(|patch| format!("data: {}\n", line(&patch))).unwrap_or_default())
     }
 }

@@ -93,7 +93,8 @@ impl Confirmation {
         if self.stored || self.doubt != 0.0 {
             return Err("`stored` and `doubt` do not apply to topics; leave them out".into());
         }
-        let (requirement, begun) = (self.requirement(), Instant::now());
+        let requirement = self.requirement();
+        let begun = Instant::now();
         let failed = requirement.recipients.excluded(&cluster.members());
         let outcome = match publish.require(requirement).await {
             Ok(outcome) => outcome,
@@ -130,7 +131,8 @@ impl Confirmation {
 
     /// Makes a write, and waits for the outcome.
     pub async fn write(&self, cluster: &Cluster, write: Write) -> Result<Proof, WriteError> {
-        let (requirement, begun) = (self.requirement(), Instant::now());
+        let requirement = self.requirement();
+        let begun = Instant::now();
         let failed = requirement.recipients.excluded(&cluster.members());
         let write = if self.stored { write.stored() } else { write };
         let outcome = cluster.map().write(write).require(requirement).await?;
@@ -182,9 +184,12 @@ impl Confirmation {
         let members = if self.all { Recipients::all() } else { Recipients::live() };
         let tagged = self.tags.iter().fold(members, |all, (key, value)| all.with_tag(key, value));
         let mut requirement = Requirement::from(tagged);
-        (requirement.share, requirement.at_least) = (self.share, self.at_least.map(Into::into));
-        (requirement.error_probability, requirement.timeout) = (self.doubt, self.wanted().within);
-        (requirement.processed, requirement.trust_member_list) = (self.processed, self.trust_list);
+        requirement.share = self.share;
+        requirement.at_least = self.at_least.map(Into::into);
+        requirement.error_probability = self.doubt;
+        requirement.timeout = self.wanted().within;
+        requirement.processed = self.processed;
+        requirement.trust_member_list = self.trust_list;
         requirement
     }
 
@@ -280,7 +285,8 @@ impl Proof {
         sent: &Sent,
         recipients: &Recipients,
     ) -> (Self, Outcome<SocketPeer>) {
-        let (begun, failed) = (Instant::now(), recipients.excluded(&cluster.members()));
+        let begun = Instant::now();
+        let failed = recipients.excluded(&cluster.members());
         let outcome = sent.outcome().await;
         (Self::at(cluster, Some(sent.number()), &outcome, begun.elapsed(), failed), outcome)
     }

@@ -70,7 +70,9 @@ pub(in crate::agent) fn batch(
     events: &mut Events,
     framing: Framing,
 ) -> Result<String, Lost> {
-    let (encoder, mut lines, mut next) = (Encoder::new(cluster), String::new(), Some(first));
+    let encoder = Encoder::new(cluster);
+    let mut lines = String::new();
+    let mut next = Some(first);
     while let Some(event) = next {
         if let Some(lost) = lost(&event) {
             count_slow();

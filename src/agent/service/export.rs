@@ -34,7 +34,8 @@ impl Service {
     }
 
     pub(in crate::agent) async fn export(&self, prefix: &str) -> Export {
-        let (mut export, mut work) = (Export::default(), 0);
+        let mut export = Export::default();
+        let mut work = 0;
         for item in self.cluster.map().list(prefix) {
             work += Entry::from(&item).size();
             if item.owner().is_none() {
@@ -52,7 +53,8 @@ impl Service {
 
 impl Export {
     pub(in crate::agent) fn into_source(self) -> impl Source {
-        let (mut items, mut held_back) = (self.items.into_iter(), String::new());
+        let mut items = self.items.into_iter();
+        let mut held_back = String::new();
         List(iter::from_fn(move || {
             let mut text = mem::take(&mut held_back) + &encode(&items.next()?);
             if items.len() > 0 {

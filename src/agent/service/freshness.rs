@@ -74,7 +74,8 @@ impl Service {
     /// is complete. A copy that has reached its capacity counts as incomplete. A node that is alone
     /// in its cluster does not wait, since it has no peer to copy from.
     async fn synchronize(&self) -> bool {
-        let (cluster, map) = (&self.cluster, self.cluster.map());
+        let cluster = &self.cluster;
+        let map = self.cluster.map();
         let status = map.status();
         if status.synchronized || status.full {
             return !status.full;

@@ -78,7 +78,8 @@ impl Service {
         wanted: Option<&Confirmation>,
     ) -> Result<Written, WriteFailure> {
         wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(WriteFailure::Invalid)?;
-        let (count, mut proof) = (writes.len(), None);
+        let count = writes.len();
+        let mut proof = None;
         for (made, write) in writes.enumerate() {
             let result = self.write_one(write, wanted.filter(|_| made + 1 == count)).await;
             proof = result.map_err(|error| refusal(error, wanted, made))?;

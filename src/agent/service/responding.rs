@@ -101,7 +101,9 @@ impl Service {
         takes_over: bool,
         presence: Presence,
     ) -> Result<Queries, RespondError> {
-        let ((client, queue), service, host) = (mpsc::channel(1), self.clone(), presence.clone());
+        let (client, queue) = mpsc::channel(1);
+        let service = self.clone();
+        let host = presence.clone();
         let handle = move |query| {
             unless_lost(host.clone(), service.clone().hand_over(query, client.clone()))
         };
@@ -120,18 +122,22 @@ impl Service {
             if !current.handler.replace(handle) {
                 return Err(RespondError::OwnHandler(name));
             }
-            (current.stream, current.presence) = (stream, presence);
+            current.stream = stream;
+            current.presence = presence;
             tracing::info!("a new HTTP client has taken over the query `{name}`");
         }
-        let (responders, next) = (Arc::clone(&self.responders), Some(Line::Responding));
+        let responders = Arc::clone(&self.responders);
+        let next = Some(Line::Responding);
         Ok(Queries { responders, name, stream, queue, next, has_ended: false })
     }
 
     /// Sends a query to the client, and waits for its reply. The node cancels this future at the
     /// asker's timeout.
     async fn hand_over(self, query: Query, client: mpsc::Sender<Line>) -> Result<Bytes> {
-        let (begun, (asker, reply)) = (Instant::now(), oneshot::channel());
-        let (slot, open) = (client.reserve().await.or(Err(GONE))?, self.open_query(asker));
+        let begun = Instant::now();
+        let (asker, reply) = oneshot::channel();
+        let slot = client.reserve().await.or(Err(GONE))?;
+        let open = self.open_query(asker);
         slot.send(Line::Query {
             id: open.id.clone(),
             from: (&query.from).into(),

@@ -307,7 +307,8 @@ impl Slot {
 impl StreamPermit {
     fn acquire() -> Result<Self, Full> {
         // Create the permit before the check, so that dropping it undoes the increment on failure.
-        let (limit, permit) = (stream_limit(server_descriptors()), Self);
+        let limit = stream_limit(server_descriptors());
+        let permit = Self;
         match OPEN_STREAMS.fetch_add(1, Relaxed) {
             open if open < limit => Ok(permit),
             _ if limit == STREAMS => Err(Full::Streams),

@@ -51,7 +51,10 @@ impl Source for Deliveries {
         {
             match subscription.next().await {
                 Some(delivery) => self.next = Delivery::of(delivery),
-                None => (self.next, self.subscription) = (Some(Delivery::End), None),
+                None => {
+                    self.next = Some(Delivery::End);
+                    self.subscription = None;
+                }
             }
         }
     }

@@ -69,7 +69,8 @@ impl Service {
         let mark = self.check_map(request.refuse_stale).await?;
         let feed = self.feeds.get(&self.cluster, &request.prefix);
         feed.catch_up().await;
-        let (cursor, changed) = (lock(&feed.journal).open(), feed.changed.clone());
+        let cursor = lock(&feed.journal).open();
+        let changed = feed.changed.clone();
         let start = request.freshness.then(|| framing.frame(&line(&Change::StartOfSnapshot)));
         let unsent = (Box::new(start.into_iter()) as Texts).peekable();
         Ok(Changes { feed, cursor, changed, unsent, mark, request, framing, has_ended: false })
@@ -91,7 +92,8 @@ impl Feeds {
 impl Feed {
     fn start(source: map::Watch) -> Self {
         let (announce, changed) = watch::channel(());
-        let (journal, (barriers, requests)) = (Arc::default(), mpsc::unbounded_channel());
+        let journal = Arc::default();
+        let (barriers, requests) = mpsc::unbounded_channel();
         tokio::spawn(follow(source, Arc::clone(&journal), announce, requests));
         Self { journal, changed, barriers }
     }
@@ -168,7 +170,8 @@ impl Source for Changes {
             if !self.request.freshness {
                 changes.retain(|it| !matches!(it, map::Change::Stale(_) | map::Change::Fresh));
             }
-            let (mark, framing) = (self.mark.clone(), self.framing);
+            let mark = self.mark.clone();
+            let framing = self.framing;
             let texts = changes.into_iter().flat_map(move |change| encode(change, &mark, framing));
             self.unsent = (Box::new(texts) as Texts).peekable();
         }

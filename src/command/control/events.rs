@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
 pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut node = arguments.target.connect().await?;
     node.write(&Request::Events(Nothing {})).await?;
-    while_read(print(&mut node, arguments.json)).await.map(|()| Outcome::Holds)
+    while_read(print(&mut node, arguments.json)).await.map(|()| Outcome::Success)
 }
 
 /// Prints events until the node shuts down.

@@ -69,7 +69,7 @@ pub(crate) async fn run(Arguments { target, json, action }: &Arguments) -> Resul
             .iter()
             .for_each(|(name, value)| output.say(format_args!("{}\t{value}", printable(name))));
     }
-    output.document(&gauges).map(|()| Outcome::Holds)
+    output.document(&gauges).map(|()| Outcome::Success)
 }
 
 /// Parses a number. Rejects NaN and infinity, which JSON cannot represent. The node checks the

@@ -76,5 +76,5 @@ async fn list(arguments: &List) -> Result<Outcome> {
         }
     }
     output.document(&keys)?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }

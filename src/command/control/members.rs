@@ -98,7 +98,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
     }
     output.document(&members)?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 /// Fetches the member list. Also fetches the node's status, because only the status says whether
@@ -146,7 +146,7 @@ async fn forget(
             .say(format!("forgotten: {} {}", address(member), printable(&member.name)).trim_end());
     }
     output.document(&members)?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 /// Formats aligned columns for each member: its address, its state, and the time since its last

@@ -58,5 +58,5 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Outcome> {
             output.say(format_args!("{} {}", printable(&owner.name), address(owner)));
         }
     }
-    output.document(&found).map(|()| Outcome::Holds)
+    output.document(&found).map(|()| Outcome::Success)
 }

@@ -87,7 +87,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
 }
 
 async fn print_groups(replies: &mut Replies) -> Result<()> {
-    let (mut groups, output) = (Groups::default(), Output { json: false });
+    let mut groups = Groups::default();
+    let output = Output { json: false };
     while let Some(reply) = replies.next().await? {
         groups.add(reply);
     }

@@ -147,7 +147,8 @@ impl Arguments {
         if self.via.is_empty() {
             return Ok(Route::Local(self.target.connect().await?));
         }
-        let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
+        let label = self.label.as_deref();
+        let key_file = self.key_file.as_deref();
         let trust = match (self.requirement.trust_list, self.requirement.at_least) {
             (true, _) => ClusterBuilder::trust_unjoined_seeds,
             (false, Some(_)) => ClusterBuilder::trust_seeds,

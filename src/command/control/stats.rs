@@ -51,12 +51,13 @@ pub(crate) struct Arguments {
 
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
-    let (name, by) = (arguments.name.to_string(), arguments.by.clone());
+    let name = arguments.name.to_string();
+    let by = arguments.by.clone();
     let request = Collect { name, by, of: arguments.selecting.selection()? };
     let mut node = arguments.target.connect().await?;
     if let Some(period) = arguments.watch {
         let watching = watch(&mut node, &request, period, arguments.json);
-        return while_read(watching).await.map(|()| Outcome::Holds);
+        return while_read(watching).await.map(|()| Outcome::Success);
     }
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
@@ -76,7 +77,8 @@ async fn watch(
     period: Duration,
     json: bool,
 ) -> Result<()> {
-    let (mut ticks, mut is_first) = (interval(period), true);
+    let mut ticks = interval(period);
+    let mut is_first = true;
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let output = Output { json: false };
     loop {

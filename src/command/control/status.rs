@@ -113,7 +113,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             false => "not connected",
         };
         let since = duration(now().saturating_sub(shown.started));
-        let (address, cluster) = (node.node, &shown.cluster);
+        let address = node.node;
+        let cluster = &shown.cluster;
         let secrecy = match shown.encrypted {
             Some(true) => "; encrypted",
             Some(false) => "; not encrypted",
@@ -160,7 +161,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             paths::lines(&shown.members).into_iter().for_each(|line| output.say(line));
         }
         if let Some(Connections { incoming, outgoing, failed, rejected, .. }) = shown.connections {
-            let (failed, rejected) = (count(failed), count(rejected));
+            let failed = count(failed);
+            let rejected = count(rejected);
             output.say(format_args!("TCP connections: {incoming} incoming, {outgoing} outgoing; {failed} failed, {rejected} rejected"));
         }
         output.say(format_args!("messages: {}", messages(&shown.totals)));

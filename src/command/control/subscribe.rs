@@ -62,7 +62,7 @@ pub(crate) async fn run(
         ));
     }
     log_info(format_args!("subscribed to {pattern}; press Ctrl-C to stop"));
-    while_read(print(&mut node, *json)).await.map(|()| Outcome::Holds)
+    while_read(print(&mut node, *json)).await.map(|()| Outcome::Success)
 }
 
 /// Waits until the subscription is established. Returns the members that have not acknowledged it.
@@ -89,7 +89,8 @@ async fn established(node: &mut Connection) -> Result<Vec<Named>> {
 }
 
 async fn print(node: &mut Connection, json: bool) -> Result<()> {
-    let (mut lines, at) = (String::new(), node.node);
+    let mut lines = String::new();
+    let at = node.node;
     loop {
         let delivery = node.next_record().await?;
         let delivery = delivery

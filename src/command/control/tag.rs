@@ -68,5 +68,5 @@ pub(crate) async fn run(Arguments { target, json, action }: &Arguments) -> Resul
     if !json && matches!(action, None | Some(Action::List)) {
         tags.iter().for_each(|(key, value)| output.say(printable(&format!("{key}={value}"))));
     }
-    output.document(&tags).map(|()| Outcome::Holds)
+    output.document(&tags).map(|()| Outcome::Success)
 }

@@ -30,7 +30,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
             log_info(format_args!("created the key {} in {}", key.id(), path.display()));
         }
     }
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 /// Creates a file with the key. An existing file is not replaced, since its key would be lost.

@@ -70,7 +70,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
 
 /// Describes the result of replaying the trace's main state machine.
 fn summary(file: &Path, title: &Title, replayed: &Result<Replayed, ReplayError>) -> String {
-    let (file, machine) = (file.display(), printable(&title.machine));
+    let file = file.display();
+    let machine = printable(&title.machine);
     let layers = if title.machine == MACHINE { " (membership, broadcast, search)" } else { "" };
     match replayed {
         Ok(Replayed { steps, draws, effects, .. }) => format!(
@@ -86,7 +87,8 @@ fn summary(file: &Path, title: &Title, replayed: &Result<Replayed, ReplayError>)
 /// be an endless device or pipe.
 fn read(file: &Path) -> io::Result<Vec<u8>> {
     const LONGEST_TITLE: u64 = 1 << 20;
-    let (mut file, mut trace) = (File::open(file)?, Vec::new());
+    let mut file = File::open(file)?;
+    let mut trace = Vec::new();
     file.by_ref().take(LONGEST_TITLE).read_to_end(&mut trace)?;
     if Title::read(&trace).is_ok() {
         file.read_to_end(&mut trace)?;
@@ -101,7 +103,8 @@ fn replay_file(file: &Path) -> Result<Report> {
     let opened = Title::read(&trace);
     let (title, entries) = opened.with_context(|| format!("cannot replay {}", file.display()))?;
     let replayed = replay_any(&title, entries).ok_or_else(|| {
-        let (file, machine) = (file.display(), printable(&title.machine));
+        let file = file.display();
+        let machine = printable(&title.machine);
         anyhow!("{file} is a trace of `{machine}`, which this program does not know; use the one that wrote it")
     })?;
     let difference = replayed.as_ref().err().map(ToString::to_string);

@@ -80,7 +80,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     let share = tokio::select! {
         () = signals.shutdown_requested() => {
             Output { json: arguments.json }.exit_early();
-            return Ok(Outcome::Holds);
+            return Ok(Outcome::Success);
         }
         share = Share::open(&settings) => errors.note(share),
     };
@@ -99,7 +99,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         if arguments.print || arguments.json {
             effective::print(arguments, &settings)?;
         }
-        return Ok(Outcome::Holds);
+        return Ok(Outcome::Success);
     }
     let share = errors.conclude(share).map_err(naming_variables)?;
     if !settings.idle.is_empty() {
@@ -117,7 +117,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         settings = addresses::settings_after_move(arguments, settings, &former);
         moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(former)).await?;
     }
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 /// The state of the process that survives when the node restarts at a new address.

@@ -124,7 +124,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
     quality.iter().for_each(Quality::say);
     force_exit_after_signal()?;
     let mut signals = Signals::listen()?;
-    let (mut node, mut results) = (None, Results::new(output));
+    let mut node = None;
+    let mut results = Results::new(output);
     let searching = async {
         let deadline = Instant::now() + arguments.join_timeout();
         let cluster = node.insert(arguments.join(&config).await?);

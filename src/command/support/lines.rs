@@ -43,7 +43,8 @@ impl<R: Read> Lines<R> {
             self.input.skip_until(b'\n')?;
         }
         let mark = if self.count == 0 { BYTE_ORDER_MARK } else { b"" };
-        let (mut line, most) = (Vec::new(), mark.len() + self.limit + "\r\n".len());
+        let mut line = Vec::new();
+        let most = mark.len() + self.limit + "\r\n".len();
         if self.input.by_ref().take(most as u64).read_until(b'\n', &mut line)? == 0 {
             return Ok(None);
         }

@@ -80,7 +80,8 @@ pub(crate) fn begin_with(
 /// `RUST_BACKTRACE` adds a backtrace.
 pub(crate) fn include_panics() {
     panic::set_hook(Box::new(|panic| {
-        let (thread, backtrace) = (thread::current(), Backtrace::capture());
+        let thread = thread::current();
+        let backtrace = Backtrace::capture();
         let place = panic.location().map(|it| format!(" at {it}")).unwrap_or_default();
         let message = panic.payload_as_str().unwrap_or("no message");
         let name = thread.name().unwrap_or("unnamed");

@@ -148,7 +148,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     let outcome = match as_claimed && reports.iter().all(|report| report.holds()) {
         false => Outcome::Fails,
         true if reports.len() < entries.len() => Outcome::Incomplete,
-        true => Outcome::Holds,
+        true => Outcome::Success,
     };
     entries.extend(figures.into_iter().map(Entry::Figure));
     output.document(&entries)?;
@@ -170,7 +170,8 @@ pub(super) fn find_suites(names: &[String]) -> Result<Vec<Suite>> {
             Some(place) => found.push(all.remove(place)),
             None if found.iter().any(|suite| suite.name == *name) => {}
             None => {
-                let (hint, list) = (suggestion(name, &all), command_line("check --list"));
+                let hint = suggestion(name, &all);
+                let list = command_line("check --list");
                 bail!("there is no suite `{name}`; {hint}`{list}` lists the suites")
             }
         }
@@ -210,7 +211,7 @@ fn list(output: Output, suites: &[Suite]) -> Result<Outcome> {
     let entries: Vec<_> =
         suites.iter().map(|suite| Listed { suite: &suite.name, about: &suite.about }).collect();
     output.document(&entries)?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 /// Prints which suite is about to run.

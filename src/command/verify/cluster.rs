@@ -107,7 +107,8 @@ impl Arguments {
         config.probe_interval = Some(self.period());
         config.overlay = self.view.map(|view| {
             let mut overlay = OverlayConfig::default();
-            (overlay.view, overlay.initial_size) = (view, self.nodes);
+            overlay.view = view;
+            overlay.initial_size = self.nodes;
             overlay
         });
         config
@@ -228,7 +229,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
     ];
     let failures: Vec<_> = failures.into_iter().flatten().collect();
     let holds = output.conclude(&failures);
-    let (nodes, view) = (arguments.nodes, arguments.most());
+    let nodes = arguments.nodes;
+    let view = arguments.most();
     output.document(&Document {
         holds,
         failures,

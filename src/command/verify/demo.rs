@@ -143,7 +143,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
 }
 
 fn fit(arguments: &Arguments) -> Result<()> {
-    let (length, limit) = (arguments.message.len(), arguments.settings().max_payload());
+    let length = arguments.message.len();
+    let limit = arguments.settings().max_payload();
     if length > limit as usize {
         bail!("the message has {length} bytes; choose one of at most {limit}");
     }

@@ -96,7 +96,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     let refuted = |entry: &Entry| matches!(entry, Entry::Report(report) if !report.is_plausible());
     Ok(match (entries.iter().any(refuted), entries.iter().all(complete)) {
         (true, _) => Outcome::Fails,
-        (false, true) => Outcome::Holds,
+        (false, true) => Outcome::Success,
         (false, false) => Outcome::Incomplete,
     })
 }

@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     output.document(&Report { suite: &suite.name, url })?;
     runtime.block_on(async {
         tokio::select! {
-            () = signals.shutdown_requested() => Ok(Outcome::Holds),
+            () = signals.shutdown_requested() => Ok(Outcome::Success),
             error = serve(suite, at) => Err(error),
         }
     })

@@ -140,7 +140,7 @@ fn list(experiment: Option<&str>, output: Output) -> Result<Outcome> {
         ranges: parameters.iter().map(|each| (each.name, (each.least, each.greatest))).collect(),
     });
     output.document(&listed.collect::<Vec<_>>())?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 fn sweep(arguments: &Arguments, named: &BuiltinExperiment, output: Output) -> Result<Outcome> {
@@ -157,7 +157,8 @@ fn sweep(arguments: &Arguments, named: &BuiltinExperiment, output: Output) -> Re
         results = files::resumed(folder, results, output);
     }
     let results = Arc::new(Mutex::new(results));
-    let (unfinished, folder) = (Arc::clone(&results), out.clone());
+    let unfinished = Arc::clone(&results);
+    let folder = out.clone();
     exit_on_signal_after(output, move || save(folder.as_deref(), &lock(&unfinished)))?;
     output.say(format_args!("{}: {}", named.name, named.about));
     let mut ticker = Ticker::begin();
@@ -198,7 +199,7 @@ fn present(arguments: &Arguments, results: &Results, output: Output) -> Result<O
         files::write(folder, results, output)?;
     }
     output.document(&Document::of(results))?;
-    Ok(Outcome::Holds)
+    Ok(Outcome::Success)
 }
 
 impl Arguments {

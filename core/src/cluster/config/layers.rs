@@ -110,7 +110,8 @@ impl Config {
     /// The settings of membership.
     #[must_use]
     pub fn membership(&self) -> membership::Settings {
-        let (preset, period) = (self.preset.membership(), self.probe_ticks());
+        let preset = self.preset.membership();
+        let period = self.probe_ticks();
         let scaled = |time: Ticks| {
             let time = u64::from(time.0) * u64::from(period.0) / u64::from(preset.period.0);
             ticks(Duration::from_millis(time))
@@ -253,7 +254,8 @@ impl Config {
 
     /// The settings for joining and leaving the cluster.
     pub(crate) fn lifecycle(&self, trust: Trust, epoch: Epoch) -> lifecycle::Settings {
-        let (period, backoff) = (self.probe_interval(), u32::from(self.membership().pause));
+        let period = self.probe_interval();
+        let backoff = u32::from(self.membership().pause);
         lifecycle::Settings {
             role: match self.overlay {
                 Some(_) => Role::Overlay,
@@ -288,7 +290,8 @@ impl Config {
 
     /// The settings of the first synchronisation of the map.
     pub(crate) fn synchronization(&self) -> synchronization::Settings {
-        let (period, timeout) = (self.probe_ticks(), ticks(self.stall_timeout));
+        let period = self.probe_ticks();
+        let timeout = ticks(self.stall_timeout);
         synchronization::Settings { retry: ticks(self.probe_interval() / 10), period, timeout }
     }
 

@@ -30,7 +30,8 @@ impl Endpoint {
     /// [`Member::is_live`]. In an overlay, this returns the partial view.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
-        let (mut members, view) = (self.view.members(), &self.view);
+        let mut members = self.view.members();
+        let view = &self.view;
         if let Some(retention) = view.config.member_retention {
             members.retain(|it| {
                 it.state != MemberState::Left || view.system_time < it.changed + retention

@@ -35,7 +35,8 @@ impl Endpoint {
         now: Duration,
         payload: impl Into<Bytes>,
     ) -> Result<u64, SendError> {
-        let (payload, (services, cx)) = (payload.into(), &mut self.at(now));
+        let payload = payload.into();
+        let (services, cx) = &mut self.at(now);
         let sequence = services.broadcast.broadcast(cx, &payload)?;
         self.request(Request::broadcast(payload));
         self.on_sent();
@@ -54,7 +55,8 @@ impl Endpoint {
         payload: impl Into<Bytes>,
         requirement: &Requirement,
     ) -> Result<Progress<SocketPeer>, SendError> {
-        let (payload, (services, cx)) = (payload.into(), &mut self.at(now));
+        let payload = payload.into();
+        let (services, cx) = &mut self.at(now);
         let request = services.broadcast.begin_send(cx, payload.clone(), requirement)?;
         self.request(request);
         let (services, cx) = &mut self.parts();

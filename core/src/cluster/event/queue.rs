@@ -81,7 +81,8 @@ impl EventQueue {
             let before = batch.len();
             let payload = take_first(batch).expect("a delivered batch has whole messages");
             let first = Event::Message { from: from.clone(), sequence: *sequence, payload };
-            (self.bytes, *sequence) = (self.bytes - before + batch.len(), *sequence + 1);
+            self.bytes = self.bytes - before + batch.len();
+            *sequence += 1;
             if batch.is_empty() {
                 self.pop_front();
             }

@@ -89,7 +89,8 @@ impl LifecycleView<'_> {
     /// to answer come first. Members that were replaced or forgotten (declared gone for good) are
     /// left out.
     pub(crate) fn members_to_remember(self) -> StoredMembers {
-        let (mut members, me) = (self.view.members(), self.view.id());
+        let mut members = self.view.members();
+        let me = self.view.id();
         let absentees = self.absentees(&members);
         let is_unlisted =
             |it: &&Absentee<_>| self.machine.joining.is_done() || !it.would_be_listed();
@@ -121,7 +122,8 @@ impl LifecycleView<'_> {
     ) -> Option<Absentee<SocketPeer>> {
         let Self { view, machine, .. } = self;
         let held = view.list()?.at_place_of(&record.peer).filter(|it| it.peer != record.peer)?;
-        let (id, name) = (held.peer, held.profile.name());
+        let id = held.peer;
+        let name = held.profile.name();
         let is_restart = record.profile.as_ref().is_some_and(|it| it.profile.name() == name);
         // A record with a higher incarnation number replaces the listed member. A record with a
         // later epoch leads to the same result, as soon as the new process sends a message itself.

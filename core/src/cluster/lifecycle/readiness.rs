@@ -238,8 +238,8 @@ impl LifecycleView<'_> {
         if connectivity.lost_address.is_some() || connectivity.is_unreachable {
             return;
         }
-        let (members, is_it) =
-            (view.members(), |member: &Member| member.id.shares_place_with(&seed));
+        let members = view.members();
+        let is_it = |member: &Member| member.id.shares_place_with(&seed);
         if let Some(member) = self.absent(&members).into_iter().find(is_it) {
             events.warn(Warning::AbsentMember(member));
         } else if !members.iter().any(is_it)
@@ -253,7 +253,8 @@ impl LifecycleView<'_> {
     /// Returns [`NotReady::Mismatch`] if incompatible settings of the seeds keep this node from
     /// joining.
     fn rejection(self) -> Option<NotReady> {
-        let (seeds, mismatches) = (&self.machine.seeds, &self.connectivity.mismatches);
+        let seeds = &self.machine.seeds;
+        let mismatches = &self.connectivity.mismatches;
         let mut known = mismatches.iter().filter(|(seed, _)| seeds.contains(seed));
         let is_final = seeds.others().all(|seed| mismatches.contains_key(&seed));
         let is_adoptable =

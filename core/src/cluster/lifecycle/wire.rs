@@ -84,7 +84,9 @@ pub(super) fn read(
     from: SocketPeer,
     list: &mut ListMessage,
 ) -> Option<Event<SocketPeer, Machine>> {
-    let (digest, me, is_member) = (list.digest, view.id(), view.list().is_some());
+    let digest = list.digest;
+    let me = view.id();
+    let is_member = view.list().is_some();
     let sought = match (list.kind, &list.records[..]) {
         (Kind::Ping { number: ANNOUNCEMENT, prober: None }, _) if is_member => {
             list.kind = Kind::News;

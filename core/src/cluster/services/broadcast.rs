@@ -131,7 +131,8 @@ impl Broadcast {
         if !self.has_slot(cx.view, Some(requirement)) {
             return Err(SendError::Blocked);
         }
-        let (list, ticket) = (cx.view.members(), self.next);
+        let list = cx.view.members();
+        let ticket = self.next;
         check_list(cx.lifecycle, requirement, &list)?;
         let audience = Audience::of(cx.lifecycle, requirement, &list)?;
         goal.share = audience.share;
@@ -140,7 +141,8 @@ impl Broadcast {
             return Ok(Request::send(ticket, payload, among(cx.view, audience.members), goal));
         }
         cx.report_lacking(audience.members.iter().copied(), Capability::Processing);
-        let (copy, among) = (payload.clone(), Among::These(audience.members));
+        let copy = payload.clone();
+        let among = Among::These(audience.members);
         self.process(
             cx,
             crate::Event::Request(reach::Request::Send { ticket, payload: copy, among, goal }),
@@ -215,9 +217,11 @@ impl Broadcast {
 
     pub(crate) fn report(&self, view: &NodeView, metrics: &mut Metrics) {
         let streams = view.streams().streams();
-        (metrics.sent, metrics.unconfirmed) = (self.next, self.next - flush::first_uncopied(view));
+        metrics.sent = self.next;
+        metrics.unconfirmed = self.next - flush::first_uncopied(view);
         metrics.stored_segments = streams.iter().map(|stream| stream.stored() as u64).sum();
-        (metrics.origins, metrics.paused) = (streams.len() as u64, self.backpressure.is_paused());
+        metrics.origins = streams.len() as u64;
+        metrics.paused = self.backpressure.is_paused();
         metrics.held_back_by.extend(self.bottlenecks.reported());
     }
 
@@ -407,7 +411,8 @@ impl Broadcast {
 
     /// Asks the silent members for acknowledgements [through others](super::relay).
     fn relay_requests(&self, cx: &mut Cx<'_>) {
-        let (view, mut silent) = (cx.view, BTreeMap::new());
+        let view = cx.view;
+        let mut silent = BTreeMap::new();
         let overdue =
             |processed| self.prover(view, processed).overdue().map(move |it| (it, processed));
         let flush = cx.lifecycle.machine.leaving.overdue().map(|it| (it, false));
@@ -416,7 +421,8 @@ impl Broadcast {
             *least = number.min(*least);
         }
         let query = |((to, processed), number)| {
-            let (origin, key) = (view.id(), self.prover(view, processed).key());
+            let origin = view.id();
+            let key = self.prover(view, processed).key();
             (to, Receipt::Query { origin, processed, key, number })
         };
         cx.transport.relay(

@@ -10,7 +10,8 @@
 //! use rumormill::cluster::{Config, Endpoint, Event, Recipients};
 //! use rumormill::{Epoch, SocketPeer};
 //!
-//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
+//! let now = Duration::ZERO;
 //! let mut config = Config::default();
 //! config.expected_size = Some(1);
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
@@ -249,7 +250,8 @@ impl Collecting {
 
     fn stats(self, mut report: Report<SocketPeer>, age: Duration, system_time: Duration) -> Stats {
         report.silent.sort_unstable();
-        let (mut counts, mut silent) = (alloc::vec![(0, 0); self.labels.len().max(1)], Vec::new());
+        let mut counts = alloc::vec![(0, 0); self.labels.len().max(1)];
+        let mut silent = Vec::new();
         for (member, group) in self.members.values() {
             let is_silent = report.silent.binary_search(&member.id).is_ok()
                 || member.lacks(Capability::Statistics);

@@ -52,7 +52,8 @@ impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
     }
 
     fn run(&mut self, cx: &mut Cx<'_>, mut input: Input<X>) {
-        let (Self { machine, host, send, loopback }, me) = (self, cx.view.id());
+        let Self { machine, host, send, loopback } = self;
+        let me = cx.view.id();
         loop {
             for (to, message) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
                 if *to == [me] {

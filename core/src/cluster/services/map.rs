@@ -12,7 +12,8 @@
 //! use rumormill::cluster::map::{Change, Write};
 //! use rumormill::{Epoch, SocketPeer};
 //!
-//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
+//! let now = Duration::ZERO;
 //! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
 //! let watch = node.map_watch("flags/");
 //! assert_eq!(node.poll_watch(watch), Some(Change::EndOfSnapshot));
@@ -253,8 +254,10 @@ impl MapService {
     }
 
     pub(crate) fn status(&self, view: &NodeView, repair_bytes: u64) -> MapStatus {
-        let (machine, storage) = (self.machine(), self.storage.as_ref());
-        let (replica, hidden) = (machine.replica(), self.owners.hidden());
+        let machine = self.machine();
+        let storage = self.storage.as_ref();
+        let replica = machine.replica();
+        let hidden = self.owners.hidden();
         MapStatus {
             keys: (replica.values() - hidden) as u64,
             hidden: hidden as u64,
@@ -446,7 +449,8 @@ impl MapService {
     }
 
     fn count_own_replica(&mut self, cx: &Cx<'_>) {
-        let (replica, writer) = (self.machine().replica(), self.machine().next_dot().writer);
+        let replica = self.machine().replica();
+        let writer = self.machine().next_dot().writer;
         let ack = acknowledgement(replica, self.storage.as_ref(), writer);
         self.confirmations.on_acknowledgement(cx.now, cx.view.id(), ack);
     }

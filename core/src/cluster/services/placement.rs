@@ -17,7 +17,8 @@
 //! use rumormill::cluster::{Config, Endpoint, Output};
 //! use rumormill::{Epoch, SocketPeer};
 //!
-//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
+//! let now = Duration::ZERO;
 //! let mut config = Config::default();
 //! (config.name, config.expected_size) = ("a".into(), Some(1));
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
@@ -144,7 +145,9 @@ impl Placements {
         options: Options,
         recording: Option<Budget>,
     ) -> Result<(), PlacementError> {
-        let (handler, layout, config) = (wire::handler(name)?, options.tag.layout, &cx.view.config);
+        let handler = wire::handler(name)?;
+        let layout = options.tag.layout;
+        let config = &cx.view.config;
         check_shards(layout.shards)?;
         check_usable(cx.lifecycle)?;
         match () {
@@ -309,8 +312,8 @@ impl Placements {
                 self.servers.values_mut().for_each(|server| server.on_reply(query, &result));
                 self.calling.on_reply(cx, query, result);
             } else if let Some((id, name)) = self.calling.due(cx.now) {
-                let (participants, server) =
-                    (self.directory.get(cx.view, name), self.servers.get(name));
+                let participants = self.directory.get(cx.view, name);
+                let server = self.servers.get(name);
                 let is_held_here = |shard| server.is_some_and(|it| it.serves(shard));
                 self.calling.attempt(cx, queries, id, participants, is_held_here);
             } else if let Some(handler) = self.calling.unserved.pop_first() {
@@ -344,7 +347,8 @@ impl Placements {
             }
             while let Some((shard, task)) = server.next_task(cx, queries) {
                 self.last_job_id += 1;
-                let (id, placement) = (JobId(self.last_job_id), server.name.clone());
+                let id = JobId(self.last_job_id);
+                let placement = server.name.clone();
                 self.unfinished.insert(id, (placement.clone(), shard));
                 let is_last_holder = task == Task::Stop && !server.is_moving(shard);
                 self.jobs.push_back(Job { id, placement, shard, task, is_last_holder });

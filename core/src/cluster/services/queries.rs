@@ -11,7 +11,8 @@
 //! use rumormill::cluster::{Config, Endpoint, Recipients};
 //! use rumormill::{Epoch, SocketPeer};
 //!
-//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
+//! let now = Duration::ZERO;
 //! let mut config = Config::default();
 //! config.expected_size = Some(1);
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
@@ -199,7 +200,8 @@ impl QueriesService {
     }
 
     pub(crate) fn add_handler(&mut self, cx: &mut Cx<'_>, name: &str) -> Result<(), ServiceError> {
-        let (name, limit) = (Subject::new(name)?, cx.view.config.queries().queries as usize);
+        let name = Subject::new(name)?;
+        let limit = cx.view.config.queries().queries as usize;
         check_usable(cx.lifecycle)?;
         let refusal = self.request(cx, Request::Handle(name));
         refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "handlers", limit }))
@@ -262,8 +264,9 @@ impl QueriesService {
                     self.protocol.step(cx, Event::Request(Request::Answer { to, id, answer }));
                 }
                 Notice::Asked { from, id, name, payload, timeout } => {
-                    let (id, from, timeout) =
-                        (RequestId(from, id), cx.view.describe(from), TICK * timeout.0);
+                    let id = RequestId(from, id);
+                    let from = cx.view.describe(from);
+                    let timeout = TICK * timeout.0;
                     let queue = match self.diverted.handlers.contains(&name) {
                         true => &mut self.diverted.received,
                         false => &mut self.received,

@@ -36,7 +36,8 @@ pub(super) fn receive(
     helper: SocketPeer,
     extension: Extension,
 ) -> Option<(SocketPeer, Message)> {
-    let (me, view) = (cx.view.id(), cx.view.neighborhood());
+    let me = cx.view.id();
+    let view = cx.view.neighborhood();
     let (from, receipt) = match extension {
         Extension::Relayed { from, receipt } => (from, receipt),
         Extension::Relay { to, receipt } if to == me => (helper, receipt),

@@ -10,7 +10,8 @@
 //! use rumormill::cluster::{Config, Endpoint};
 //! use rumormill::{Epoch, SocketPeer};
 //!
-//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
+//! let now = Duration::ZERO;
 //! let mut config = Config::default();
 //! config.expected_size = Some(1);
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
@@ -351,7 +352,8 @@ impl TopicsService {
         if requirement.processed {
             return Err(ServiceError::Processed);
         }
-        let (topic, ticket) = (self.admit(cx, topic, &payload)?, self.published);
+        let topic = self.admit(cx, topic, &payload)?;
+        let ticket = self.published;
         let pending = self.await_subscribers(cx.lifecycle, &topic, requirement)?;
         let size = topics::size(topic.as_bytes(), &payload);
         let message = Candidate { topic: &topic, size, overflow, may_wait: false };
@@ -452,12 +454,14 @@ impl TopicsService {
         topic: &Subject,
         requirement: &Requirement,
     ) -> Result<Pending, ServiceError> {
-        let (view, machine) = (lifecycle.view, self.machine());
+        let view = lifecycle.view;
+        let machine = self.machine();
         self.check_tables()?;
         if self.confirming.is_full(view) && !self.may_use_reserve(view, topic) {
             return Err(ServiceError::Blocked);
         }
-        let (mut list, subscribers) = (view.members(), machine.subscribers(topic));
+        let mut list = view.members();
+        let subscribers = machine.subscribers(topic);
         check_list(lifecycle, requirement, &list)?;
         // A member with unknown subscriptions may be a subscriber. It counts as a recipient that
         // never acknowledges, so that the outcome cannot overstate the reach.
@@ -471,8 +475,8 @@ impl TopicsService {
             return Err(ServiceError::NoSubscribers);
         }
         list.retain(|member| counts(member.id));
-        let (share, excluded) =
-            (required_share(requirement, members.len())?, requirement.recipients.excluded(&list));
+        let share = required_share(requirement, members.len())?;
+        let excluded = requirement.recipients.excluded(&list);
         let audience = Audience { members, share, excluded };
         let mut pending = Pending::new(audience, view.now, requirement.timeout, ());
         unknown.into_iter().for_each(|member| pending.give_up(member));
@@ -509,7 +513,8 @@ impl TopicsService {
             topics.extend(slow.into_iter().map(|id| (id, topic.clone())));
         }
         for id in self.bottlenecks.sample(cx.now, &Vec::from_iter(topics.keys().copied())) {
-            let (member, topic) = (cx.view.describe(id), topics[&id].as_str().into());
+            let member = cx.view.describe(id);
+            let topic = topics[&id].as_str().into();
             let warning = Warning::SlowSubscriber { member, topic };
             cx.events.warn_about(cx.now, WarningKey::Subscriber(id), warning);
         }

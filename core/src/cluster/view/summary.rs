@@ -39,7 +39,8 @@ impl Summary {
 
 /// Maps each member that shares its name with a newer process to the newest process of that name.
 pub(crate) fn namesakes(members: &[Member]) -> BTreeMap<SocketPeer, SocketPeer> {
-    let (named, mut latest) = (members.iter().filter(|it| !it.name().is_empty()), BTreeMap::new());
+    let named = members.iter().filter(|it| !it.name().is_empty());
+    let mut latest = BTreeMap::new();
     for member in named.clone() {
         let known = latest.entry(member.name()).or_insert(member.id);
         *known = core::cmp::max_by_key(*known, member.id, |it| it.epoch());

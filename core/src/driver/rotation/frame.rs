@@ -70,7 +70,8 @@ impl Wire for KeyFrame {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (kind, number) = (frame.byte()?, frame.number()?);
+        let kind = frame.byte()?;
+        let number = frame.number()?;
         let mut key = None;
         let mut attach = |bytes| key.insert(Key::from_bytes(bytes)).id();
         let change = |change| Message::Command(number, Command::Change(change));

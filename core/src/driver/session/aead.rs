@@ -33,13 +33,15 @@ mod tests {
         ) {
             let native = native::Aead::new(&secret).expect("any key is valid");
             let portable = portable::Aead::new(&secret).expect("any key is valid");
-            let (mut sealed, mut copy) = (text.clone(), text.clone());
+            let mut sealed = text.clone();
+            let mut copy = text.clone();
             let tag = native.seal(nonce, &header, &mut sealed);
             prop_assert_eq!(portable.seal(nonce, &header, &mut copy), tag);
             prop_assert_eq!(&copy, &sealed);
 
             sealed.extend(tag);
-            let (mut flipped, at) = (sealed.clone(), damage.index(sealed.len()));
+            let mut flipped = sealed.clone();
+            let at = damage.index(sealed.len());
             flipped[at] ^= 1;
             prop_assert_eq!(portable.open(nonce, &header, &mut flipped), None);
             prop_assert_eq!(portable.open(nonce, &header, &mut sealed.clone()[..at]), None);

@@ -51,11 +51,13 @@ impl Backlog {
     /// Removes the oldest frames for a peer, of at most `budget` bytes together.
     pub(super) fn take(&mut self, to: SocketPeer, budget: usize) -> Vec<Vec<u8>> {
         let Some(queue) = self.queues.get_mut(&to) else { return Vec::new() };
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         while let Some(frame) = queue.frames.get(count)
             && bytes + frame.len() <= budget
         {
-            (count, bytes) = (count + 1, bytes + frame.len());
+            count += 1;
+            bytes += frame.len();
         }
         self.bytes -= bytes;
         queue.bytes -= bytes;

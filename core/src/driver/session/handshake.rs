@@ -211,7 +211,9 @@ impl<C: Crypto> Handshake<C> {
     /// attempt's timeout to allow for the extra round trip.
     pub(super) fn prolong(&mut self, to: C::Peer) {
         if let Some(attempt) = self.attempts.get_mut(&to) {
-            (attempt.is_prolonged, attempt.retransmit, attempt.age) = (true, None, 0);
+            attempt.is_prolonged = true;
+            attempt.retransmit = None;
+            attempt.age = 0;
         }
     }
 
@@ -219,7 +221,8 @@ impl<C: Crypto> Handshake<C> {
         if let Some(attempt) = self.attempts.get_mut(&to)
             && attempt.session.is_none()
         {
-            (attempt.session, attempt.retransmit) = (Some(id), None);
+            attempt.session = Some(id);
+            attempt.retransmit = None;
         }
     }
 
@@ -289,7 +292,8 @@ impl<C: Crypto> Handshake<C> {
             return None;
         }
         let answer = self.crypto.sign(key, Message::Answer(a, b));
-        (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), Some(answer));
+        attempt.session = Some(C::session_id(&b));
+        attempt.retransmit = Some(answer);
         self.begin_session(to, key, [a, b], Side::Initiator);
         Some(answer)
     }
@@ -352,9 +356,11 @@ impl<C: Crypto> Handshake<C> {
         tokens: [C::Token; 2],
         side: Side,
     ) -> &mut Validated<C::Cipher> {
-        let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
+        let id = C::session_id(&tokens[1]);
+        let cipher = self.crypto.cipher(key, tokens);
         let peer = self.validate(with);
-        (peer.others, peer.next) = (Vec::from_iter(peer.latest.take()), None);
+        peer.others = Vec::from_iter(peer.latest.take());
+        peer.next = None;
         peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
         peer
     }

@@ -99,7 +99,8 @@ impl<C: KeyExchange> Noise<C> {
         from: C::Peer,
         packet: &Signed<C>,
     ) -> Result<Step<C>, OpenError> {
-        let (ours, key) = (handshake.extensions, packet.key);
+        let ours = handshake.extensions;
+        let key = packet.key;
         if ours.offers_noise() && C::is_secret(key) {
             handshake.crypto.verify(packet)?;
             let step = |reply, conflict| Ok(Step::Handshake(Received { reply, conflict }));
@@ -145,7 +146,8 @@ impl<C: KeyExchange> Noise<C> {
         [attempt, cookie]: [C::Token; 2],
     ) -> Result<InitiationOf<C>, OpenError> {
         let (initiator, first) = handshake.crypto.initiate(key, cookie)?;
-        let (initiator, initiation) = (Some(initiator), Initiation { key, cookie, first });
+        let initiator = Some(initiator);
+        let initiation = Initiation { key, cookie, first };
         self.initiated.insert(to, Initiated { attempt, initiation, initiator, is_settled: false });
         handshake.prolong(to);
         Ok(initiation)
@@ -168,7 +170,8 @@ impl<C: KeyExchange> Noise<C> {
             return Ok(*response);
         }
         let Initiation { key, cookie, .. } = *initiation;
-        let (id, number) = (C::session_id(&cookie), C::number(&cookie) & !COOKIE);
+        let id = C::session_id(&cookie);
+        let number = C::number(&cookie) & !COOKIE;
         if cookie != Self::cookie(&handshake.crypto, number, from) {
             return Err(OpenError::Unsolicited);
         }

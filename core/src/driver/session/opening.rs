@@ -30,7 +30,8 @@ impl Sessions {
         datagram: &mut [u8],
         arrival: &Arrival,
     ) -> Result<Opened, OpenError> {
-        let (from, handshake) = (arrival.sender(), |reply| Opened::Greeting { reply });
+        let from = arrival.sender();
+        let handshake = |reply| Opened::Greeting { reply };
         let frame = match Kind::of(datagram)? {
             Kind::Sealed if !self.can_decrypt() => return Err(OpenError::Encrypted),
             Kind::Plain if !self.accepts_plaintext() => return Err(OpenError::NotEncrypted),
@@ -83,7 +84,8 @@ impl Sessions {
     }
 
     fn on_packet(&mut self, datagram: &[u8], arrival: &Arrival) -> Reply {
-        let (from, packet) = (arrival.sender(), format::decode(datagram)?);
+        let from = arrival.sender();
+        let packet = format::decode(datagram)?;
         if let Message::Hello(token, _) = packet.message
             && self.end_own_check(token)
         {
@@ -115,7 +117,8 @@ impl Sessions {
     }
 
     fn on_initiation(&mut self, datagram: &[u8], arrival: &Arrival) -> Reply {
-        let (from, initiation) = (arrival.sender(), format::decode_initiation(datagram)?);
+        let from = arrival.sender();
+        let initiation = format::decode_initiation(datagram)?;
         let response = self.noise.on_initiation(&mut self.handshake, from, &initiation)?;
         self.follow_handshake(from, arrival);
         Ok(Some(format::encode_response(&response)))

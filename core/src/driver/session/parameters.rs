@@ -111,7 +111,8 @@ impl Extensions {
     pub(super) fn parameters(self) -> Option<Parameters> {
         let [high, low, flags, ..] = self.0;
         let max_datagram = u16::from_be_bytes([high, low]);
-        let (overlay, adapts) = (flags & 1 != 0, flags & 2 != 0);
+        let overlay = flags & 1 != 0;
+        let adapts = flags & 2 != 0;
         (max_datagram != 0).then_some(Parameters { max_datagram, overlay, adapts })
     }
 }

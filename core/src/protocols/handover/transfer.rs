@@ -112,7 +112,8 @@ impl Outbound {
         if end.offset > it.length() {
             return self.0.remove(&end.shard).map(|it| it.state.len());
         }
-        (it.acknowledged, it.sent) = (it.acknowledged.max(end.offset), it.sent.max(end.offset));
+        it.acknowledged = it.acknowledged.max(end.offset);
+        it.sent = it.sent.max(end.offset);
         None
     }
 
@@ -121,7 +122,8 @@ impl Outbound {
     /// chunks.
     pub(super) fn rewind(&mut self, end: Position) {
         if let Some(it) = self.find(end).filter(|it| end.offset < it.sent) {
-            (it.acknowledged, it.sent) = (end.offset, end.offset);
+            it.acknowledged = end.offset;
+            it.sent = end.offset;
         }
     }
 

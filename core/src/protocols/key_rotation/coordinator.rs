@@ -143,7 +143,8 @@ impl<P: Peer> KeyRotation<P> {
             return self.next_phase(context, operation);
         }
         self.sequence += 1;
-        (operation.number, operation.retransmissions) = (self.sequence, 0);
+        operation.number = self.sequence;
+        operation.retransmissions = 0;
         operation.transmit(context);
         self.operations.push(operation);
     }
@@ -167,7 +168,8 @@ impl<P: Peer> KeyRotation<P> {
             return;
         };
         let (_, command) = operation.in_flight.remove(index);
-        let (id, is_complete) = (operation.id, operation.in_flight.is_empty());
+        let id = operation.id;
+        let is_complete = operation.in_flight.is_empty();
         match reply {
             Reply::Keys(keys) => operation.survey.record(from, &keys),
             Reply::Key(key) if command == Command::Fetch(key) => {

@@ -158,7 +158,10 @@ impl<P: Peer> Joining<P> {
     pub(super) fn begin(&mut self, role: Role) {
         match role {
             _ if !self.is_seeking() => {}
-            Role::Member => (self.step, self.is_due) = (Step::Announcing, true),
+            Role::Member => {
+                self.step = Step::Announcing;
+                self.is_due = true;
+            }
             Role::Client(_) | Role::Overlay => self.finish(),
         }
     }
@@ -238,7 +241,8 @@ impl<P: Peer> Joining<P> {
         let Some(Asked { reply, attempts }) = self.asked.get_mut(&from) else { return };
         let is_progress = reply.is_none_or(|known| known.stage < status.stage);
         if is_progress || reply.is_some_and(|known| known.stage < Stage::Founding) {
-            (*reply, *attempts) = (Some(status), 0);
+            *reply = Some(status);
+            *attempts = 0;
         }
         if role == Role::Member {
             self.is_due |= is_progress && self.asked.values().all(|it| it.reply.is_some());
@@ -271,7 +275,9 @@ impl<P: Peer> Joining<P> {
             return;
         }
         if is_last {
-            (self.step, self.is_due, self.is_current) = (Step::Announcing, true, true);
+            self.step = Step::Announcing;
+            self.is_due = true;
+            self.is_current = true;
             self.copies += 1;
         } else {
             self.step = Step::Copying { from: sender, attempts: settings.attempts };

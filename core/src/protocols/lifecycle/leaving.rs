@@ -143,7 +143,8 @@ impl<P: Peer> Leaving<P> {
     ) {
         if !self.has_begun() {
             let flushing = Flushing { attempts: settings.flush_attempts, ..Flushing::default() };
-            (self.phase, self.flush) = (Phase::Flushing(flushing), flush);
+            self.phase = Phase::Flushing(flushing);
+            self.flush = flush;
             context.set_timer(settings.flush_delay, Timer::FlushRetry);
             context.set_timer(timeout, Timer::Timeout);
             self.await_members(context);
@@ -188,7 +189,8 @@ impl<P: Peer> Leaving<P> {
     ) {
         let Phase::Flushing(flushing) = &mut self.phase else { return };
         if mem::take(&mut flushing.is_due) {
-            (flushing.has_asked, flushing.attempts) = (true, flushing.attempts.saturating_sub(1));
+            flushing.has_asked = true;
+            flushing.attempts = flushing.attempts.saturating_sub(1);
             context.set_timer(settings.flush_retry, Timer::FlushRetry);
             self.lagging.retain(|id, _| context.neighborhood().contains(id));
             // Send no `Flush` while the application awaits the delivery confirmation of a message.

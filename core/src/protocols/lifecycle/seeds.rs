@@ -74,7 +74,9 @@ impl<P: Peer> Seeds<P> {
     /// Replaces the seeds. Returns whether any seed is new.
     pub(super) fn replace(&mut self, view: &Neighborhood<P>, seeds: Vec<P>) -> bool {
         let has_new = seeds.iter().any(|seed| self.configured().all(|known| known != *seed));
-        (self.others, self.own, self.is_incomplete) = (Vec::new(), None, false);
+        self.others = Vec::new();
+        self.own = None;
+        self.is_incomplete = false;
         for seed in seeds {
             if view.is_oneself(&seed) {
                 self.own = Some(seed);

@@ -72,7 +72,8 @@ impl Dot {
     }
 
     pub(super) fn read(bytes: &[u8]) -> Self {
-        let (writer, counter) = (array(bytes), array(&bytes[16..]));
+        let writer = array(bytes);
+        let counter = array(&bytes[16..]);
         Self { writer: u128::from_be_bytes(writer), counter: u64::from_be_bytes(counter) }
     }
 }
@@ -258,7 +259,8 @@ impl Entry {
         (self.flags() & HAS_OWNER != 0).then(|| {
             let owner = &self.header()[value_offset(self.flags()) - OWNER..];
             let ip = Ipv6Addr::from_octets(array(owner));
-            let (port, epoch) = (array(&owner[16..]), array(&owner[18..]));
+            let port = array(&owner[16..]);
+            let epoch = array(&owner[18..]);
             SocketPeer::new((ip, u16::from_be_bytes(port)).into(), Epoch(u64::from_be_bytes(epoch)))
         })
     }

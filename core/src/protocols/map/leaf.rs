@@ -87,7 +87,8 @@ impl<T: Item> Leaf<T> {
     pub(super) fn split_off(&mut self, rank: usize) -> Self {
         let bound = separator(self.item(rank - 1).key(), self.item(rank).key()).into();
         self.sort();
-        let (items, mut slots) = (self.items.split_off(rank), self.slots.split_off(rank));
+        let items = self.items.split_off(rank);
+        let mut slots = self.slots.split_off(rank);
         slots.iter_mut().for_each(|slot| *slot -= rank as u64);
         let fingerprint = sum(items.iter().map(T::fingerprint));
         self.fingerprint = self.fingerprint.wrapping_sub(fingerprint);

@@ -198,7 +198,8 @@ impl<P: Peer> Wire for Message<P> {
                 is_reply: frame.value()?,
             }),
             QUERY => {
-                let ((number, table), mut bounds) = (frame.value()?, Bounds::default());
+                let (number, table) = frame.value()?;
+                let mut bounds = Bounds::default();
                 let probes = frame.list(MAX_PROBES, |frame| {
                     let start = bounds.read(frame)?.ok_or(Malformed::Garbled)?;
                     Ok((Range { start, end: bounds.read(frame)? }, Probe::decode(frame)?))

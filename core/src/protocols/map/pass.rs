@@ -77,9 +77,11 @@ impl<P: Peer> Map<P> {
             if pass.table == Table::Entries {
                 return self.finish(context, pass);
             }
-            (pass.table, pass.todo) = (Table::Entries, Vec::from([Range::default()]));
+            pass.table = Table::Entries;
+            pass.todo = Vec::from([Range::default()]);
         }
-        let (mut probes, mut size) = (Vec::new(), 0);
+        let mut probes = Vec::new();
+        let mut size = 0;
         while probes.len() + MAX_BRANCHING <= MAX_PROBES
             && (probes.is_empty() || size < self.settings.batch as usize)
             && let Some(range) = pass.todo.pop()
@@ -91,7 +93,8 @@ impl<P: Peer> Map<P> {
             size += new.iter().map(|(range, probe)| probe.size(range)).sum::<usize>();
             probes.extend(new);
         }
-        (pass.asked, pass.waited) = (probes.iter().map(|(range, _)| range.clone()).collect(), 0);
+        pass.asked = probes.iter().map(|(range, _)| range.clone()).collect();
+        pass.waited = 0;
         self.queries += 1;
         let query = Query { number: self.queries, table: pass.table, probes };
         context.send(Message::Query(query), &[pass.peer]);
@@ -119,7 +122,8 @@ impl<P: Peer> Map<P> {
     /// Answers a query (line 18). Once the answer has reached its size limit, each further fetch
     /// gets the reply `Differs`, which makes the asker request that range again.
     pub(super) fn answer(&self, query: Query) -> Answer {
-        let (entries, intervals) = (&self.replica.entries, &self.replica.seen().intervals);
+        let entries = &self.replica.entries;
+        let intervals = &self.replica.seen().intervals;
         let mut capacity = u64::from(self.settings.batch).max(1);
         let reply = |(range, probe): (Range, Probe)| match (probe, query.table) {
             (Probe::Compare(theirs), Table::Seen) => compare(intervals, &range, theirs),
@@ -160,7 +164,8 @@ impl<P: Peer> Map<P> {
         let Some(mut pass) = self.pass.take_if(is_awaited) else {
             return self.on_late_answer(context, answer);
         };
-        let (mut differing, mut lacking) = (Vec::new(), Vec::new());
+        let mut differing = Vec::new();
+        let mut lacking = Vec::new();
         for (range, reply) in mem::take(&mut pass.asked).into_iter().zip(answer.replies) {
             let rest = match reply {
                 Reply::Equal => None,

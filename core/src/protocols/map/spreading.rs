@@ -113,7 +113,8 @@ impl<P: Peer> Map<P> {
         let first = context.random(members.len() as u32);
         members.rotate_left(first as usize);
         for group in members.chunks(members.len().div_ceil(fanout)) {
-            let (entries, relay) = (entries.clone(), group[1..].to_vec());
+            let entries = entries.clone();
+            let relay = group[1..].to_vec();
             context.send(Message::Writes { entries, relay }, &group[..1]);
         }
     }

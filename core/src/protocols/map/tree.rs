@@ -112,7 +112,8 @@ impl<T: Item> Tree<T> {
         if let [a, b, ..] = &self.leaves[left..]
             && (self.leaves[leaf].len() == 0 || a.len() + b.len() <= LEAF / 2)
         {
-            let (_, right) = (self.heads.remove(left), self.leaves.remove(left + 1));
+            let _ = self.heads.remove(left);
+            let right = self.leaves.remove(left + 1);
             let prefix = self.prefix(left);
             self.leaves[left].append(right, prefix);
         }
@@ -143,7 +144,8 @@ impl<T: Item> Tree<T> {
     /// possible bounds. The range must contain at least `parts` items.
     pub(super) fn split(&self, range: &Range, parts: usize) -> Vec<Range> {
         let count = self.count(range);
-        let (mut ranges, mut start) = (Vec::new(), range.start.clone());
+        let mut ranges = Vec::new();
+        let mut start = range.start.clone();
         for part in 1..parts {
             let items = count * part / parts - count * (part - 1) / parts;
             let [last, next] = [items - 1, items].map(|skipped| self.nth(&start, skipped).key());
@@ -279,8 +281,9 @@ mod tests {
     /// a key, and must compare whole keys.
     fn key(number: u16) -> [u8; 40] {
         let mut key = [0; 40];
-        (key[1], key[30], key[39]) =
-            ((number / 700) as u8, (number % 700 / 250) as u8, (number % 700 % 250) as u8);
+        key[1] = (number / 700) as u8;
+        key[30] = (number % 700 / 250) as u8;
+        key[39] = (number % 700 % 250) as u8;
         key
     }
 

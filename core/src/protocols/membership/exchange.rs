@@ -76,7 +76,8 @@ impl<P: Peer> Exchange<P> {
         }
         let goes_on = next > page.at;
         if !goes_on {
-            (self.is_complete, self.rest) = (true, rest);
+            self.is_complete = true;
+            self.rest = rest;
         }
         self.copying = goes_on.then_some(Copying { at: next, waited: 0, ..page });
         goes_on

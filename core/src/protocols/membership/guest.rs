@@ -124,7 +124,8 @@ impl<P: Peer> Protocol<P> for Guest<P> {
         if at == 0 {
             self.failed.clear();
         }
-        let (me, most) = (context.me(), context.neighborhood().capacity() as usize);
+        let me = context.me();
+        let most = context.neighborhood().capacity() as usize;
         let is_me =
             |it: &Record<P>| it.peer.shares_place_with(&me) || is_oneself_elsewhere(&me, it);
         let is_other = |it: &Record<P>| !it.peer.names_no_process() && !is_me(it);
@@ -139,8 +140,11 @@ impl<P: Peer> Protocol<P> for Guest<P> {
             }
         }
         let _is_known_or_full = context.add_neighbor(from);
-        let (goes_on, is_whole) = (next > at, digest != 0);
-        (self.source, self.at, self.has_progress) = (Some(from), next, goes_on || is_whole);
+        let goes_on = next > at;
+        let is_whole = digest != 0;
+        self.source = Some(from);
+        self.at = next;
+        self.has_progress = goes_on || is_whole;
         self.is_complete = !goes_on && is_whole;
         if goes_on {
             self.ask(context);
@@ -152,7 +156,8 @@ impl<P: Peer> Protocol<P> for Guest<P> {
             return;
         }
         if !core::mem::take(&mut self.has_progress) {
-            (self.source, self.at) = (None, 0);
+            self.source = None;
+            self.at = 0;
         }
         self.ask(context);
         context.set_timer(self.period, Period);

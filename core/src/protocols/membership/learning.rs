@@ -98,7 +98,8 @@ impl<P: Peer> Membership<P> {
     /// itself is always accepted. If that record says "alive", it ends the member's suspicion or
     /// failure.
     pub(super) fn admit_max_incarnation(&mut self, from: P, record: &Record<P>) -> bool {
-        let (is_own, is_alive) = (record.peer == from, record.state == State::Alive);
+        let is_own = record.peer == from;
+        let is_alive = record.state == State::Alive;
         if is_own && is_alive {
             self.members.make_refutable(&from);
         }
@@ -126,7 +127,8 @@ impl<P: Peer> Membership<P> {
         before: Option<State>,
         cause: Cause,
     ) {
-        let (peer, was_live) = (record.peer, before.is_some_and(State::is_live));
+        let peer = record.peer;
+        let was_live = before.is_some_and(State::is_live);
         if was_live != record.state.is_live() {
             let change = if was_live { Change::Down(peer) } else { Change::Up(peer) };
             self.changes.push_back(change);
@@ -184,7 +186,8 @@ impl<P: Peer> Membership<P> {
     ) -> bool {
         let me = context.me();
         let Some(own) = self.members.get(&me) else { return false };
-        let (incarnation, state) = (own.incarnation, own.state);
+        let incarnation = own.incarnation;
+        let state = own.state;
         let is_newer = record.is_newer_than(&me, incarnation, state);
         if state == State::Left || !is_newer {
             return record.incarnation < incarnation || record.peer != me;

@@ -245,10 +245,13 @@ impl<P: Peer> Members<P> {
             }
             if is_news {
                 member.age = if member.state.is_like(record.state) { member.age } else { 0 };
-                (member.incarnation, member.state) = (record.incarnation, record.state);
+                member.incarnation = record.incarnation;
+                member.state = record.state;
             }
             if let Some(Versioned { version, profile }) = profile.cloned() {
-                (member.version, member.profile, member.age) = (version, profile, 0);
+                member.version = version;
+                member.profile = profile;
+                member.age = 0;
             }
         });
         Ok(Some(Merged { before, is_news, has_new_profile, has_new_name }))
@@ -297,7 +300,8 @@ impl<P: Peer> Members<P> {
         if are_alive {
             return Vec::new();
         }
-        let (mut failed, mut is_over) = (Vec::new(), false);
+        let mut failed = Vec::new();
+        let mut is_over = false;
         for member in self.list.iter_mut().filter(|member| member.state != State::Alive) {
             // A slow node lengthens its probe interval (Lifeguard), so one call can cover several
             // `periods`. An entry of age 0 has changed since the last call, perhaps only a moment

@@ -143,7 +143,8 @@ impl<P: Peer> Wire for Message<P> {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (kind, digest) = (Kind::decode(frame)?, frame.value()?);
+        let kind = Kind::decode(frame)?;
+        let digest = frame.value()?;
         Ok(Self { kind, digest, records: frame.list(MAX_RECORDS, Record::decode)? })
     }
 }

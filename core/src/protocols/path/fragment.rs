@@ -257,7 +257,8 @@ impl Outgoing {
 
     /// Queues a frame.
     pub fn push(&mut self, frame: Bulk) {
-        (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
+        self.bytes += frame.len();
+        self.paced += frame.paced_len();
         self.requests += frame.request_len();
         self.overtaking.on_queued(frame.order, frame.len());
         if frame.is_urgent() {
@@ -320,7 +321,8 @@ impl Outgoing {
         }
         self.offset = end;
         if let Some(frame) = self.frames.pop_front_if(|frame| frame.len() == end) {
-            (self.bytes, self.paced) = (self.bytes - end, self.paced - frame.paced_len());
+            self.bytes -= end;
+            self.paced -= frame.paced_len();
             self.requests -= frame.request_len();
             self.overtaking.on_removed(frame.order, end);
             self.ahead = self.ahead.saturating_sub(1);
@@ -418,7 +420,9 @@ impl Fragment {
     #[inline]
     pub(crate) fn split_from(chunk: &mut Bytes) -> Result<Self, Malformed> {
         let reader = &mut Reader::new(chunk);
-        let (_tag, flags, position) = (reader.byte()?, reader.byte()?, reader.number()?);
+        let _tag = reader.byte()?;
+        let flags = reader.byte()?;
+        let position = reader.number()?;
         let length = reader.length(MAX_PAYLOAD)?;
         let header = chunk.len() - reader.remaining();
         chunk.advance(header);

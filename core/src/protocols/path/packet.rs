@@ -118,7 +118,9 @@ impl Ack {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (next, echo, delay) = (number(frame)?, number(frame)?, frame.value::<u32>()?);
+        let next = number(frame)?;
+        let echo = number(frame)?;
+        let delay = frame.value::<u32>()?;
         let mut end = next;
         let ranges = frame.list(RANGES, |frame| {
             let (gap, length): (u16, u16) = frame.value()?;
@@ -154,7 +156,8 @@ impl Data {
     #[inline]
     fn next_chunk(rest: &mut Chunk, left: usize) -> Chunk {
         let content = rest.content.split_to(rest.content.len().div_ceil(left));
-        let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);
+        let is_first = mem::take(&mut rest.is_first);
+        let is_last = rest.is_last && left == 1;
         Chunk { is_first, is_last, content }
     }
 
@@ -167,7 +170,9 @@ impl Data {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (number, lead, flags) = (number(frame)?, frame.number()?, frame.byte()?);
+        let number = number(frame)?;
+        let lead = frame.number()?;
+        let flags = frame.byte()?;
         let span = (flags >> 2) + 1;
         if span > MAX_SPAN || lead > number || lead > WINDOW - u64::from(span) {
             return Err(Malformed::Garbled);

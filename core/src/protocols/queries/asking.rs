@@ -62,12 +62,14 @@ impl<P: Peer> Open<P> {
     ) -> Self {
         let waiting = members.iter().map(|member| (*member, Stage::Unasked)).collect();
         let answers = failed.into_iter().map(|member| (member, Answer::Silent)).collect();
-        let (unasked, offers) = (members.into(), VecDeque::new());
+        let unasked = members.into();
+        let offers = VecDeque::new();
         Self { name, payload, timeout, permit, waiting, unasked, offers, answers, unread: 0 }
     }
 
     fn message(&self, id: QueryId, floor: QueryId) -> Message {
-        let (name, payload) = (self.name.clone(), self.payload.clone());
+        let name = self.name.clone();
+        let payload = self.payload.clone();
         Message::Query { id, floor, timeout: self.timeout, name, payload }
     }
 }

@@ -266,11 +266,15 @@ impl<P: Peer> Queries<P> {
     /// Advances by one period, and frees the payloads and answers of expired queries. Their ids are
     /// kept, so that a duplicate does not run the handler again.
     pub(super) fn age(&mut self, context: &mut Context<'_, P, Self>) {
-        let (mut expired, mut is_waiting) = (Vec::new(), false);
+        let mut expired = Vec::new();
+        let mut is_waiting = false;
         for (from, asker) in &mut self.askers {
             for (id, it) in asker.queries.iter_mut().filter(|(_, it)| it.state != State::Over) {
                 match it.left.checked_sub(1) {
-                    Some(left) => (it.left, is_waiting) = (left, true),
+                    Some(left) => {
+                        it.left = left;
+                        is_waiting = true;
+                    }
                     None => expired.push((*from, *id)),
                 }
             }

@@ -57,7 +57,9 @@ impl Settings {
     /// the answers to one burst fit into a socket's receive buffer.
     #[must_use]
     pub fn every(tick: Ticks, period: Ticks) -> Self {
-        let (short, budget, store) = (MAX_ERROR as u64, 4 << 20, 64 << 20);
+        let short = MAX_ERROR as u64;
+        let budget = 4 << 20;
+        let store = 64 << 20;
         Self { tick, period, burst: 128, queries: 1024, short, budget, store }
     }
 }

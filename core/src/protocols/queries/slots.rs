@@ -85,7 +85,8 @@ impl<P: Peer> Slots<P> {
     }
 
     pub(super) fn take(&mut self, name: &Subject, members: &[P], payload: &[u8]) -> Option<Permit> {
-        let (pool, slots) = (self.find(name, members)?, slots_for(payload));
+        let pool = self.find(name, members)?;
+        let slots = slots_for(payload);
         self.taken[pool as usize] += slots;
         Some(Permit { pool, slots })
     }

@@ -123,7 +123,8 @@ impl<P: Peer> Poll<P> {
     pub fn new(size: u32, own: u32, asked: Vec<P>, of_view: bool) -> Self {
         let asked = asked.into_iter();
         let asked = asked.map(|peer| Asked { peer, next: 0, tries: 0, wait: Ticks(0) });
-        let (asked, messages) = (asked.collect(), VecDeque::new());
+        let asked = asked.collect();
+        let messages = VecDeque::new();
         Self { size, own, of_view, is_closed: false, asked, messages }
     }
 
@@ -191,7 +192,8 @@ impl<P: Peer> Poll<P> {
         let message = &mut self.messages[index];
         if message.stage == Stage::Pending && message.answers >= message.enough {
             message.stage = Stage::Met;
-            let (ticket, outcome) = (message.ticket, Outcome::Met(self.reach(index)));
+            let ticket = message.ticket;
+            let outcome = Outcome::Met(self.reach(index));
             report(Notice::Ended { ticket, outcome });
         }
     }
@@ -243,7 +245,8 @@ impl<P: Peer> Poll<P> {
             let message = &mut self.messages[index];
             message.left = Ticks(message.left.0.saturating_sub(tick.0));
             if message.left == Ticks(0) && message.stage == Stage::Pending {
-                (message.stage, message.left) = (Stage::Late, message.within);
+                message.stage = Stage::Late;
+                message.left = message.within;
                 let ticket = message.ticket;
                 let outcome = self.late_outcome(index, context.neighborhood());
                 context.notify(Notice::Ended { ticket, outcome });
@@ -274,7 +277,8 @@ impl<P: Peer> Poll<P> {
     pub fn count(&mut self, from: P, first: u64, next: u64, mut report: impl FnMut(Notice<P>)) {
         let is_it = |asked: &P| *asked == from || asked.is_contact() && from.supersedes(asked);
         let Some(member) = self.asked.iter_mut().find(|it| is_it(&it.peer)) else { return };
-        (member.peer, member.tries) = (from, 0);
+        member.peer = from;
+        member.tries = 0;
         let known = member.next;
         member.next = known.max(next);
         let begin = self.messages.partition_point(|message| message.number < known);

@@ -70,7 +70,8 @@ impl<P: Peer> Streams<P> {
     /// The next digest. If not all streams fit, they are listed round-robin.
     pub(super) fn next_digest(&mut self) -> Vec<Head<P>> {
         let announced = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
-        let (count, most) = (announced.clone().count(), self.settings.heads());
+        let count = announced.clone().count();
+        let most = self.settings.heads();
         let first = if count > most { self.digest_start as usize % count } else { 0 };
         let heads = announced.cycle().skip(first).take(count.min(most)).map(Stream::head).collect();
         self.digest_start = if count > most { (first + most) as u32 } else { 0 };
@@ -130,7 +131,8 @@ impl<P: Peer> Streams<P> {
                 supply.offer = Some(Offer { from, oldest });
             }
         } else if from == origin {
-            (supply.offer, supply.failures) = (None, 0);
+            supply.offer = None;
+            supply.failures = 0;
         }
         if supply.source.is_none() {
             supply.source = Some(if oldest > *mine { origin } else { from });
@@ -151,14 +153,16 @@ impl<P: Peer> Streams<P> {
     /// - This node has delivered no message of the stream yet, so it has probably joined late.
     /// - The origin has announced that it no longer waits for any member to receive that segment.
     fn skip_evicted(&mut self, context: &mut Context<'_, P, Self>, slot: usize, later: Offer<P>) {
-        let (wants_any, most) = (self.wants_any(slot), self.max_failures());
+        let wants_any = self.wants_any(slot);
+        let most = self.max_failures();
         let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[slot];
         let is_released = tracking.held > Some(*next);
         if wants_any {
             self.streams[slot].skip_to(later.oldest);
         } else if later.from == *origin && (*sequence == Some(0) || is_released) {
             let best = supply.offer.filter(|known| known.oldest <= later.oldest);
-            (supply.offer, supply.failures) = (best.or(Some(later)), most);
+            supply.offer = best.or(Some(later));
+            supply.failures = most;
             self.catch_up(context, slot);
         }
     }

@@ -38,7 +38,8 @@ impl<P: Peer> Status<P> {
     /// `next - stable`.
     pub(super) fn message(self) -> Message<P> {
         let unstable = self.next - self.stable;
-        let (credit, lost) = ((unstable >> 16) as u16, unstable as u16);
+        let credit = (unstable >> 16) as u16;
+        let lost = unstable as u16;
         Message::Want { origin: self.origin, next: LAST + self.next, credit, lost }
     }
 }

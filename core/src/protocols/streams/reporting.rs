@@ -89,7 +89,8 @@ impl<P: Peer> Streams<P> {
         let Stream { next, tracking, .. } = &mut self.streams[slot];
         let has_advanced = tracking.held < Some(poll.stable);
         tracking.announced = tracking.announced.max(poll.next);
-        (tracking.held, tracking.since_poll) = (tracking.held.max(Some(poll.stable)), 0);
+        tracking.held = tracking.held.max(Some(poll.stable));
+        tracking.since_poll = 0;
         tracking.report_to = (*next < tracking.announced).then_some(from);
         if has_advanced {
             self.shed_skipped(slot);
@@ -122,7 +123,8 @@ impl<P: Peer> Streams<P> {
     /// Records that a segment of the stream was accepted.
     pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
         let Stream { next, tracking, .. } = &mut self.streams[slot];
-        (tracking.waited, tracking.is_rejected) = (0, false);
+        tracking.waited = 0;
+        tracking.is_rejected = false;
         tracking.expected = tracking.expected.saturating_sub(1);
         if let Some(to) = tracking.report_to.take_if(|_| *next >= tracking.announced) {
             self.report(context, slot, to);
@@ -141,7 +143,8 @@ impl<P: Peer> Streams<P> {
         if tracking.held.is_some() {
             tracking.since_poll += 1;
             if tracking.since_poll >= patience.saturating_mul(HOLD) {
-                (tracking.held, tracking.since_poll) = (None, 0);
+                tracking.held = None;
+                tracking.since_poll = 0;
             }
         }
         let most = patience.saturating_mul(GIVE_UP);
@@ -167,7 +170,8 @@ impl<P: Peer> Streams<P> {
         let stream = &mut self.streams[slot];
         let last = stream.drop_ahead().max(stream.sequence);
         stream.end_message();
-        (stream.tracking.announced, stream.tracking.report_to) = (0, None);
+        stream.tracking.announced = 0;
+        stream.tracking.report_to = None;
         if let Some(last) = last {
             report_missed(context, stream, last + 1);
             self.notify_progress(context, slot);
@@ -180,7 +184,8 @@ impl<P: Peer> Streams<P> {
     pub(super) fn on_departure(&mut self, context: &mut Context<'_, P, Self>, member: P) {
         for slot in 0..self.streams.len() {
             let stream = &self.streams[slot];
-            let (origin, is_orphan) = (stream.origin, stream.supply.source == Some(member));
+            let origin = stream.origin;
+            let is_orphan = stream.supply.source == Some(member);
             if stream.subscribers.iter().any(|it| it.peer == member) {
                 self.on_stop(context, member, origin);
             }

@@ -199,17 +199,21 @@ impl<P: Peer> Streams<P> {
             return;
         };
         let is_full = !self.has_room(self.settings.max_payload as usize);
-        let (next, Settings { patience, period, tick, .. }) =
-            (self.streams[OWN].next, &self.settings);
+        let next = self.streams[OWN].next;
+        let Settings { patience, period, tick, .. } = &self.settings;
         // Polls are repeated after 1, 2, 4, … ticks, up to half of a period.
-        let (patience, last_tick) = (*patience, (period.0 / 2 / tick.0.max(1)).min(128) as u8);
+        let patience = *patience;
+        let last_tick = (period.0 / 2 / tick.0.max(1)).min(128) as u8;
         let Some(it) = &mut self.stability else { return };
 
         let unpolled = next - it.polled.max(it.stable);
         let is_urgent = is_full && unpolled > 0 && !it.is_waiting();
         let is_outdated = it.stable - it.announced > 2 * interval || it.periods >= patience.max(2);
         if unpolled >= interval || is_urgent || is_outdated {
-            (it.polled, it.announced, it.ticks, it.periods) = (next, it.stable, 0, 0);
+            it.polled = next;
+            it.announced = it.stable;
+            it.ticks = 0;
+            it.periods = 0;
             for member in context.neighborhood().peers() {
                 it.members.entry(*member).or_default().is_due = true;
             }
@@ -249,7 +253,8 @@ impl<P: Peer> Streams<P> {
             self.streams[OWN].tracking.pinned = Some(it.stable);
         }
         if !it.is_waiting() {
-            (it.ticks, it.periods) = (0, 0);
+            it.ticks = 0;
+            it.periods = 0;
         }
         if it.stable > before {
             self.shed_skipped(OWN);
@@ -267,7 +272,8 @@ impl<P: Peer> Streams<P> {
                 it.members.entry(*member).or_default();
             }
             for member in it.lagging(self.settings.patience) {
-                (member.stalled, member.silent) = (2.min(member.stalled + 1), member.silent + 1);
+                member.stalled = 2.min(member.stalled + 1);
+                member.silent += 1;
                 member.is_due = true;
             }
             let to = it.select(context.neighborhood().peers(), |it| it.is_due && it.stalled == 2);
@@ -294,7 +300,9 @@ impl<P: Peer> Streams<P> {
             member.silent = 0;
         }
         if next > member.next && next <= self.streams[OWN].next {
-            (member.next, member.stalled, member.silent) = (next, 0, 0);
+            member.next = next;
+            member.stalled = 0;
+            member.silent = 0;
             if is_waiting {
                 self.tick_later(context);
             }

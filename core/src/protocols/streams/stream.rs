@@ -144,7 +144,8 @@ impl<P: Peer> Subscriber<P> {
         } else if credit == 0 {
             self.stalled = self.stalled.saturating_sub(1);
         }
-        (self.acknowledged, self.limit) = (next, next + u64::from(credit));
+        self.acknowledged = next;
+        self.limit = next + u64::from(credit);
         let lost = next..next + u64::from(lost);
         if lost.end >= self.sent {
             self.sent = next;
@@ -252,8 +253,10 @@ impl<P: Peer> Stream<P> {
         self.parts.push(segment);
         self.next += 1;
         self.quiet = 0;
-        (self.supply.gap, self.supply.lacking) = (0, 0);
-        (self.supply.offer, self.supply.failures) = (None, self.supply.failures.saturating_sub(1));
+        self.supply.gap = 0;
+        self.supply.lacking = 0;
+        self.supply.offer = None;
+        self.supply.failures = self.supply.failures.saturating_sub(1);
     }
 
     /// Evicts a segment that is not needed: the oldest, or else the last out-of-order one.
@@ -292,10 +295,12 @@ impl<P: Peer> Stream<P> {
     pub fn skip_to(&mut self, next: u64) {
         self.parts = Parts::default();
         self.ahead.clear();
-        (self.next, self.copied) = (next, next);
+        self.next = next;
+        self.copied = next;
         self.end_message();
         for child in &mut self.subscribers {
-            (child.acknowledged, child.sent) = (next, next);
+            child.acknowledged = next;
+            child.sent = next;
         }
     }
 
@@ -422,7 +427,8 @@ impl<P: Peer> Stream<P> {
 
     /// Ends reassembly: the latest segments no longer count as fragments of an incomplete message.
     pub fn end_message(&mut self) {
-        (self.pieces, self.reserved) = (0, 0);
+        self.pieces = 0;
+        self.reserved = 0;
     }
 
     /// Reassembles the message whose fragments are the latest segments.

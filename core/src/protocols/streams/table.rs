@@ -56,10 +56,14 @@ pub(super) struct Usage {
 
 impl Usage {
     fn of<P: Peer>(stream: &Stream<P>) -> Self {
-        let (stored, needed) = (stream.stored() as u64, stream.needed());
-        let (held, reserved) = (needed.max(stream.unstable()), u64::from(stream.reserved));
+        let stored = stream.stored() as u64;
+        let needed = stream.needed();
+        let held = needed.max(stream.unstable());
+        let reserved = u64::from(stream.reserved);
         let cached = stored - held;
-        let (needed, held, active) = (needed + reserved, held + reserved, stream.quiet == 0);
+        let needed = needed + reserved;
+        let held = held + reserved;
+        let active = stream.quiet == 0;
         Self { stored, needed, held, cached, squares: cached * cached, active: active.into() }
     }
 

@@ -67,7 +67,8 @@ impl Batch {
 
     /// Splits the batch into single messages.
     pub(super) fn singles(&self) -> impl Iterator<Item = Self> {
-        let (mut rest, whole) = (self.records(), (self.count == 1).then(|| self.clone()));
+        let mut rest = self.records();
+        let whole = (self.count == 1).then(|| self.clone());
         let parts = iter::from_fn(move || Self::copy_of(rest.split_to((self.count > 1).into())));
         parts.chain(whole)
     }
@@ -77,7 +78,9 @@ impl Batch {
     ///
     /// The parts are copies, so that a queued part does not keep the whole buffer alive.
     pub(super) fn split(self, mut differs: impl FnMut(&[u8]) -> bool) -> Parts {
-        let (mut parts, mut rest, mut count) = (Vec::new(), self.records(), 0);
+        let mut parts = Vec::new();
+        let mut rest = self.records();
+        let mut count = 0;
         for run in self.records().runs().filter(|run| run.count < self.count) {
             if differs(run.topic) {
                 parts.extend(Self::copy_of(rest.split_to(mem::take(&mut count))));
@@ -197,8 +200,10 @@ impl<'a> Iterator for Records<'a> {
         if self.count + self.beyond == 0 {
             return Some((self.topic, self.bytes));
         }
-        let (Record { payload, next_topic, rest }, topic) = (Record::read(self.bytes)?, self.topic);
-        (self.topic, self.bytes) = (next_topic.unwrap_or(topic), rest);
+        let Record { payload, next_topic, rest } = Record::read(self.bytes)?;
+        let topic = self.topic;
+        self.topic = next_topic.unwrap_or(topic);
+        self.bytes = rest;
         Some((topic, payload))
     }
 }

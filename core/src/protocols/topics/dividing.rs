@@ -49,15 +49,17 @@ impl<P: Peer> Topics<P> {
     /// Returns the audience of each message, and the member and span of each subscription (line 2).
     /// The subscriptions are visited only once for all topics that match the same patterns.
     fn find_spans(&self, batch: &Batch) -> (Vec<usize>, Vec<(P, Span)>) {
-        let (mut class, mut by_patterns, mut by_members) =
-            (Class::new(), BTreeMap::new(), BTreeMap::new());
+        let mut class = Class::new();
+        let mut by_patterns = BTreeMap::new();
+        let mut by_members = BTreeMap::new();
         let mut spans = BTreeMap::<_, Span>::new();
         let audiences = Vec::from_iter(batch.records().map(|(topic, _)| {
             self.remote.classify(topic, &mut class);
             if let Some(audience) = by_patterns.get(&class.patterns) {
                 return *audience;
             }
-            let (mut members, next) = (Vec::new(), by_members.len());
+            let mut members = Vec::new();
+            let next = by_members.len();
             self.find_subscribers(topic, &mut members);
             let audience = *by_members.entry(members).or_insert(next);
             self.remote.visit(topic, &mut |it| _ = spans.entry(*it).or_default().insert(audience));

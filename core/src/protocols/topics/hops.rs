@@ -97,7 +97,8 @@ impl Bypass {
             let shortest = longest.div_ceil(1 << DOUBLINGS);
             self.length = self.length.saturating_mul(2).clamp(shortest, longest);
         }
-        (self.left, self.probation) = (self.length, longest);
+        self.left = self.length;
+        self.probation = longest;
     }
 
     pub(super) fn count_period(&mut self) {
@@ -142,7 +143,8 @@ impl<P: Peer> Topics<P> {
             let children = Vec::from_iter(route.clone().split(self.settings.fanout));
             self.track_hops(Some(relay), &children, size);
             for (child, route) in children {
-                let (relay, siblings) = (relay.clone(), siblings.clone().collect());
+                let relay = relay.clone();
+                let siblings = siblings.clone().collect();
                 let link = self.link(decode(&child.peer).expect("this node has encoded it"));
                 link.detours.insert(child.head.number, Detour { relay, siblings, route, wait });
             }
@@ -155,7 +157,8 @@ impl<P: Peer> Topics<P> {
         for peer in Vec::from_iter(self.members().filter(|it| !self.links[it].detours.is_empty())) {
             let child = &self.links[&peer];
             let waits = child.detours.values().map(|it| self.time_hop(child, it, &suspects));
-            let (waits, link) = (Vec::from_iter(waits), self.link(peer));
+            let waits = Vec::from_iter(waits);
+            let link = self.link(peer);
             link.detours.values_mut().zip(waits).for_each(|(detour, wait)| detour.wait = wait);
         }
     }
@@ -206,7 +209,8 @@ impl<P: Peer> Topics<P> {
         while let Link { outbox, detours, .. } = self.link(peer)
             && let Some(overdue) = detours.values().next().filter(|it| it.wait.periods == 0)
         {
-            let (relay, mut kept) = (overdue.relay.clone(), outbox.kept());
+            let relay = overdue.relay.clone();
+            let mut kept = outbox.kept();
             let is_owed =
                 |it: &Detour| it.relay.peer == relay.peer && (is_fault || it.wait.periods == 0);
             for (number, Detour { route, .. }) in detours.extract_if(.., |_, it| is_owed(it)) {

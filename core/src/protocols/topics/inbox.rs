@@ -199,13 +199,15 @@ impl<P: Peer> Inbox<P> {
             for gap in self.take_gaps() {
                 let arrival = pool.next_arrival(gap.size());
                 pool.hold(arrival);
-                (self.bytes, self.pinned) = (self.bytes + arrival.size, self.pinned + 1);
+                self.bytes += arrival.size;
+                self.pinned += 1;
                 self.queue.push_front((gap, arrival));
             }
         }
         let first = self.queue.front_mut().filter(|_| !is_whole).and_then(|it| it.0.split_first());
         let entry = first.map(Deliveries::from).or_else(|| self.pop_entry(pool))?;
-        (self.bytes, self.unread) = (self.bytes - entry.size(), 0);
+        self.bytes -= entry.size();
+        self.unread = 0;
         if self.has_caught_up(pool, settings) {
             self.allowance = 0;
         }

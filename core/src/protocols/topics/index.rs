@@ -122,7 +122,8 @@ impl<T: Ord + Copy> Index<T> {
     }
 
     fn look_up(&self, subject: &[u8], Class { patterns, family }: &mut Class<T>) -> bool {
-        let (mut length, mut has_changed) = (0, false);
+        let mut length = 0;
+        let mut has_changed = false;
         let free = self.visit_patterns(subject, &mut |it| {
             let Some(value) = it.values.first() else { return };
             if patterns.get(length) != Some(value) {
@@ -200,7 +201,8 @@ impl<T: Ord + Copy + Serialize> Serialize for Index<T> {
 
 impl<'de, T: Ord + Copy + Deserialize<'de>> Deserialize<'de> for Index<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (mut index, entries) = (Self::default(), Vec::deserialize(deserializer)?);
+        let mut index = Self::default();
+        let entries = Vec::deserialize(deserializer)?;
         entries.into_iter().for_each(|(pattern, value)| index.insert(&pattern, value));
         Ok(index)
     }

@@ -100,7 +100,8 @@ impl<P: Peer> Topics<P> {
     /// sequence numbers, too. A gap therefore waits until no earlier publication can still be
     /// resent.
     pub(super) fn refill(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
-        let (mut has_gaps, mut needs_ack) = (false, false);
+        let mut has_gaps = false;
+        let mut needs_ack = false;
         while let Some(next) = self.backlogs.peek(peer)
             && let Some(link) = self.links.get_mut(&peer)
             && link.outbox.has_room(&self.settings)

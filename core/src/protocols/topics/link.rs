@@ -71,7 +71,8 @@ impl Link {
     /// of that link. Continuing from there prevents a resent publication from being delivered
     /// twice.
     pub(super) fn new(first: u64, received: Option<u64>) -> Self {
-        let (was_forgotten, received) = (received.is_some(), received.unwrap_or(0));
+        let was_forgotten = received.is_some();
+        let received = received.unwrap_or(0);
         Self {
             was_forgotten,
             received,
@@ -102,7 +103,8 @@ impl Link {
     }
 
     pub(super) fn receive(&mut self, count: u64, is_queued: bool) {
-        (self.received, self.is_repairing) = (self.received.saturating_add(count), false);
+        self.received = self.received.saturating_add(count);
+        self.is_repairing = false;
         if !is_queued {
             self.intact = self.received;
         }
@@ -116,7 +118,8 @@ impl Link {
     }
 
     pub(super) fn go_down(&mut self) {
-        (self.is_up, self.early) = (false, Early::default());
+        self.is_up = false;
+        self.early = Early::default();
         self.stall();
     }
 

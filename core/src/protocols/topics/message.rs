@@ -239,8 +239,10 @@ impl Publication {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (head, topic) = (Head::decode(frame)?, Subject::decode(frame)?);
-        let (count, payload) = (frame.number()?, frame.tail(MAX_PAYLOAD)?);
+        let head = Head::decode(frame)?;
+        let topic = Subject::decode(frame)?;
+        let count = frame.number()?;
+        let payload = frame.tail(MAX_PAYLOAD)?;
         let is_valid = batch::is_valid(count, &payload);
         is_valid.then_some(Self { head, topic, count, payload }).ok_or(Malformed::Garbled)
     }

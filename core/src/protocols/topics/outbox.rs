@@ -105,8 +105,10 @@ impl Outbox {
 
     /// Logs a batch, assigns its sequence numbers, and returns its header.
     pub(super) fn log(&mut self, it: &Accepted, version: u64, settings: &Settings) -> Head {
-        let (number, is_first) = (self.next, self.log.is_empty());
-        let (size, ticket) = (it.size, it.ticket);
+        let number = self.next;
+        let is_first = self.log.is_empty();
+        let size = it.size;
+        let ticket = it.ticket;
         let gap = Gap { version, topic: Some(it.batch.topic.clone()), count: it.batch.count };
         self.push(Logged { gap, size, ticket });
         let asks = ticket.is_some()
@@ -180,7 +182,8 @@ impl Outbox {
     }
 
     fn push(&mut self, logged: Logged) {
-        (self.next, self.bytes) = (self.next + logged.gap.count, self.bytes + logged.size);
+        self.next += logged.gap.count;
+        self.bytes += logged.size;
         self.log.push_back(logged);
     }
 
@@ -190,7 +193,8 @@ impl Outbox {
         let number = self.first;
         let logged = self.log.pop_front_if(|it| number + it.gap.count <= received)?;
         self.kept.pop_front_if(|(head, _)| head.number == number);
-        (self.first, self.bytes) = (number + logged.gap.count, self.bytes - logged.size);
+        self.first = number + logged.gap.count;
+        self.bytes -= logged.size;
         Some((number, logged.ticket))
     }
 

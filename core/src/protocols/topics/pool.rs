@@ -88,7 +88,8 @@ impl Pool {
             self.bytes -= size;
         }
         if self.bytes == 0 {
-            (self.latest, self.drained) = (0, 0);
+            self.latest = 0;
+            self.drained = 0;
         }
     }
 

@@ -73,7 +73,9 @@ impl<P: Peer> Topics<P> {
     /// full send window. Full windows are ignored if all are full, since the network is then the
     /// bottleneck.
     pub(crate) fn slowest_subscribers(&self, topic: &Subject) -> BTreeSet<P> {
-        let (mut paused, mut full, mut is_uneven) = (BTreeSet::new(), BTreeSet::new(), false);
+        let mut paused = BTreeSet::new();
+        let mut full = BTreeSet::new();
+        let mut is_uneven = false;
         self.remote.visit(topic.as_bytes(), &mut |(peer, id)| match &self.links[peer] {
             it if it.is_stalled => {}
             it if it.paused.contains_key(id) => _ = paused.insert(*peer),
@@ -106,7 +108,8 @@ impl<P: Peer> Topics<P> {
     }
 
     pub(crate) fn can_publish(&self, topic: &[u8]) -> bool {
-        let (mut is_paused, mut is_full) = (false, false);
+        let mut is_paused = false;
+        let mut is_full = false;
         self.remote.visit(topic, &mut |(peer, id)| {
             let link = &self.links[peer];
             is_paused |= is_pausing(link, id);
@@ -134,7 +137,8 @@ impl<P: Peer> Topics<P> {
         let mut members = 0;
         for (part, subscribers) in self.divide(batch) {
             let it = Accepted::new(self.published, part, ticket, overflow);
-            (self.published, self.is_flushing) = (self.published + it.batch.count, false);
+            self.published += it.batch.count;
+            self.is_flushing = false;
             self.volume += it.size;
             members = members.max(subscribers.len() as u32);
             self.distribute(context, &it, subscribers);
@@ -153,7 +157,9 @@ impl<P: Peer> Topics<P> {
         it: &Accepted,
         subscribers: Vec<P>,
     ) {
-        let (mut singles, mut runs, mut whole) = (Vec::new(), Vec::new(), Vec::new());
+        let mut singles = Vec::new();
+        let mut runs = Vec::new();
+        let mut whole = Vec::new();
         for peer in subscribers {
             let link = self.links.get_mut(&peer).expect("each table has its link");
             if link.served_at.replace(self.volume).is_none() {
@@ -198,7 +204,8 @@ impl<P: Peer> Topics<P> {
         it: &Accepted,
         recipients: &[(P, u64)],
     ) {
-        let (tree, mut relayed) = (self.tree(context.me(), recipients, it.size), Vec::new());
+        let tree = self.tree(context.me(), recipients, it.size);
+        let mut relayed = Vec::new();
         for &(peer, version) in recipients {
             let link = self.links.get_mut(&peer).expect("each table has its link");
             let mut head = link.outbox.log(it, version, &self.settings);

@@ -119,7 +119,8 @@ impl<P: Peer> Topics<P> {
         it: &Accepted,
         mut recipients: Vec<(P, Head)>,
     ) {
-        let (me, zone) = (context.me(), |peer| self.zone_of(peer).unwrap_or_default());
+        let me = context.me();
+        let zone = |peer| self.zone_of(peer).unwrap_or_default();
         recipients.sort_by_key(|(peer, _)| *peer < me);
         let recipients = recipients.into_iter().map(|(peer, head)| {
             (

@@ -126,8 +126,9 @@ impl<P: Peer> Topics<P> {
     /// that match the same subscriptions are queued as one item.
     fn accept(&mut self, context: &mut Context<'_, P, Self>, from: P, publication: Publication) {
         let Publication { head, topic, count, payload } = publication;
-        let (batch, mut class, mut is_queued) =
-            (Batch { topic, count, bytes: payload }, Class::new(), true);
+        let batch = Batch { topic, count, bytes: payload };
+        let mut class = Class::new();
+        let mut is_queued = true;
         for part in batch.split(|topic| self.local.classify(topic, &mut class)) {
             // A slice would keep its whole datagram in memory, so long queues share a copy.
             let (topic, payload) = match self.has_long_queue(&part.topic) {
@@ -239,8 +240,11 @@ impl<P: Peer> Topics<P> {
         version: u64,
         entry: &Deliveries<P>,
     ) -> bool {
-        let (mut is_wanted, mut has_fitted, from) = (false, true, entry.all.from());
-        let (pool, settings) = (&mut self.pool, &self.settings);
+        let mut is_wanted = false;
+        let mut has_fitted = true;
+        let from = entry.all.from();
+        let pool = &mut self.pool;
+        let settings = &self.settings;
         let arrival = pool.next_arrival(entry.size());
         let mut queue = |&id: &SubscriptionId| {
             let Some(inbox) = self.inboxes.get_mut(&id).filter(|_| id.0 <= version) else { return };
@@ -250,11 +254,13 @@ impl<P: Peer> Topics<P> {
             let was_overflowing = inbox.is_overflowing();
             let fits = inbox.push((entry, arrival), pool, settings);
             if !fits && !was_overflowing {
-                let (pattern, is_at_total) = (inbox.pattern.clone(), pool.is_tight(settings));
+                let pattern = inbox.pattern.clone();
+                let is_at_total = pool.is_tight(settings);
                 context.notify(Notice::Overflowed { pattern, is_at_total });
             }
             if inbox.is_attended {
-                (is_wanted, has_fitted) = (true, fits && has_fitted);
+                is_wanted = true;
+                has_fitted = fits && has_fitted;
             }
             if inbox.is_behind(pool, settings) && !inbox.is_stalled(settings) {
                 self.behind.insert(id);
@@ -297,7 +303,8 @@ impl<P: Peer> Topics<P> {
     /// Renews the pauses that are still needed. Ends the pauses of stalled subscriptions, so that
     /// an abandoned subscription cannot block its publishers.
     pub(super) fn renew_pauses(&mut self, context: &mut Context<'_, P, Self>) {
-        let (pool, settings) = (&self.pool, &self.settings);
+        let pool = &self.pool;
+        let settings = &self.settings;
         self.behind.retain(|&id| {
             let inbox = self.inboxes.get_mut(&id).expect("it has not ended");
             inbox.unread += 1;

@@ -169,7 +169,8 @@ impl Congestion {
         if serial >= self.recovery && !self.is_in_fast_mode(rtt) {
             self.window_before_loss = self.window_before_loss.max(self.window);
             self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
-            (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
+            self.slow_start_threshold = self.window;
+            self.acknowledged = 0;
             self.recovery = next;
             self.events += 1;
         }
@@ -186,7 +187,8 @@ impl Congestion {
         self.queue_delay = delay - self.accepted_delay;
         if self.queue_delay > MAX_QUEUE {
             let drained = self.window.min(DRAINED * self.datagram);
-            (self.window, self.draining) = ((self.window / 2).max(drained), next);
+            self.window = (self.window / 2).max(drained);
+            self.draining = next;
             self.window_before_loss = 0;
             self.events += 1;
             // So small a window cannot fill a queue, so the delay has another cause.

@@ -363,7 +363,8 @@ impl Sender {
 
     /// Handles an acknowledgement. Returns its round-trip sample, if it has one.
     pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
-        let (in_flight, mut sample) = (self.buffer.in_flight, None);
+        let in_flight = self.buffer.in_flight;
+        let mut sample = None;
         let has_probed = self.buffer.timeouts > 0;
         let is_answer = self.buffer.on_ack(ack, |serial, Transmission { at, .. }, size| {
             self.congestion.on_acknowledged(serial, size, in_flight, &self.rtt);

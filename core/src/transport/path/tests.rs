@@ -268,7 +268,8 @@ fn the_loss_of_a_burst_is_no_black_hole() {
     for round in 0..2 {
         let mut dropped = 0;
         while link.sender.poll(link.now, LIMIT, &mut link.scratch).is_some() {
-            (link.now, dropped) = (link.now + step, dropped + 1);
+            link.now += step;
+            dropped += 1;
         }
         assert_eq!(dropped, 20);
         link.sender.push(segment(2, round, 1));

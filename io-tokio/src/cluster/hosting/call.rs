@@ -47,7 +47,8 @@ impl<X: Callable<SocketPeer>> ProtocolCall<X> {
 
     async fn begin(&self) -> Result<CallId, ProtocolError> {
         let ProtocolHandle { cluster, name, turn, .. } = &self.protocol;
-        let (shared, time_left) = (&cluster.shared, countdown(self.timeout));
+        let shared = &cluster.shared;
+        let time_left = countdown(self.timeout);
         let _turn = shared
             .runtime
             .timeout(self.timeout, turn.lock())
@@ -76,7 +77,8 @@ impl<X: Callable<SocketPeer>> IntoFuture for ProtocolCall<X> {
 
 impl<X: Callable<SocketPeer>> Open<X> {
     fn poll(&self, waker: &Waker) -> Poll<Result<X::Answer, ProtocolError>> {
-        let (mut state, name) = (self.protocol.cluster.shared.lock(), &self.protocol.name);
+        let mut state = self.protocol.cluster.shared.lock();
+        let name = &self.protocol.name;
         match state.endpoint.take_answer::<X>(name, self.call) {
             Some(result) => Poll::Ready(result),
             None => state.waiters.answers.wait((name.clone(), self.call), waker),

@@ -117,7 +117,8 @@ impl IntoFuture for PendingWrite {
         Box::pin(async move {
             // A loop of writes must not starve the node's task on a single-threaded runtime.
             coop::consume_budget().await;
-            let (shared, write) = (&self.cluster.shared, self.write?);
+            let shared = &self.cluster.shared;
+            let write = self.write?;
             shared
                 .retry(WriteError::is_transient, |state, now| state.endpoint.map_write(now, &write))
                 .await

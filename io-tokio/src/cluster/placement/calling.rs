@@ -31,7 +31,9 @@ impl Placement {
     /// redirected. Key and payload together must be shorter than 1 MiB. The call runs at most once,
     /// and its error says whether it [may have run](CallError::may_have_run).
     pub fn call(&self, key: impl AsRef<[u8]>, payload: impl Into<Bytes>) -> PendingShardCall {
-        let (placement, key, payload) = (self.clone(), key.as_ref().into(), payload.into());
+        let placement = self.clone();
+        let key = key.as_ref().into();
+        let payload = payload.into();
         PendingShardCall { placement, key, payload, timeout: TIMEOUT }
     }
 

@@ -79,7 +79,8 @@ impl Placement {
         F: Future<Output = Result<S, HandlerError>> + Send + 'static,
     {
         let slots = Mutex::new(BTreeMap::<Shard, Slot<S>>::new());
-        let (start, node) = (Arc::new(start), Arc::downgrade(&self.cluster.shared));
+        let start = Arc::new(start);
+        let node = Arc::downgrade(&self.cluster.shared);
         let worker: Worker = Arc::new(move |job: Job| {
             let is_start = matches!(job.task, Task::Start(_));
             if is_start {
@@ -88,7 +89,8 @@ impl Placement {
                 lock(&slots).remove(&job.shard);
             }
             let slot = Arc::clone(lock(&slots).entry(job.shard).or_default());
-            let (start, node) = (Arc::clone(&start), node.clone());
+            let start = Arc::clone(&start);
+            let node = node.clone();
             Box::pin(async move {
                 let state = &mut *slot.lock().await;
                 let result = perform(state, job, &*start).await.map_err(|it| it.to_string());

@@ -35,7 +35,9 @@ impl Cluster {
         name: impl Into<String>,
         payload: impl Into<Bytes>,
     ) -> PendingCall {
-        let (to, name, payload) = (to.into(), name.into(), payload.into());
+        let to = to.into();
+        let name = name.into();
+        let payload = payload.into();
         PendingCall { cluster: self.clone(), to, name, payload, timeout: TIMEOUT }
     }
 }

@@ -27,7 +27,8 @@ pub(super) async fn send<T, E: Clone + PartialEq + From<ServiceError>>(
     mut submit: impl FnMut(&mut Endpoint, Duration, Duration) -> Result<Submitted, E>,
     on_sent: impl Fn(&mut State, Duration, QueryId) -> T,
 ) -> Result<T, E> {
-    let (begun, mut left) = (Instant::now(), limit);
+    let begun = Instant::now();
+    let mut left = limit;
     loop {
         let submitting = shared.retry_within(left, is_transient, |state, now, left| {
             Ok(match submit(&mut state.endpoint, now, left)? {

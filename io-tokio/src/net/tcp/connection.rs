@@ -225,7 +225,8 @@ pub(super) async fn read_preface(
     stream: &mut (impl AsyncRead + Unpin),
     expected: Role,
 ) -> io::Result<SocketAddr> {
-    let (mut magic, mut rest) = ([0; MAGIC.len()], [0; Preface::LENGTH]);
+    let mut magic = [0; MAGIC.len()];
+    let mut rest = [0; Preface::LENGTH];
     stream.read_exact(&mut magic).await?;
     if magic != MAGIC {
         return Err(foreign());

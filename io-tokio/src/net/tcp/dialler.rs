@@ -95,8 +95,9 @@ impl Slot {
 
 impl Link {
     async fn run(self: Arc<Self>, context: Arc<Context>, to: SocketAddr) {
-        let (mut earliest, mut segments, mut failures) =
-            (None, Segments::Full, Failures::default());
+        let mut earliest = None;
+        let mut segments = Segments::Full;
+        let mut failures = Failures::default();
         while self.outbox.has_more().await {
             if let Some(earliest) = earliest {
                 sleep_until(earliest).await;

@@ -32,7 +32,8 @@ impl Failures {
         if heard_at <= self.heard_at {
             return false;
         }
-        (self.count, self.heard_at) = (self.count.saturating_add(1), heard_at);
+        self.count = self.count.saturating_add(1);
+        self.heard_at = heard_at;
         self.count >= ATTEMPTS
     }
 }

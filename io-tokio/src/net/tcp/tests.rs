@@ -23,7 +23,8 @@ fn loopback(port: u16) -> SocketAddr {
 /// Binds a transport whose connections time out after 30 seconds.
 fn bind(is_client: bool) -> Tcp {
     let mut config = Config::default();
-    (config.client, config.probe_interval) = (is_client, Some(LONG));
+    config.client = is_client;
+    config.probe_interval = Some(LONG);
     Tcp::bind(loopback(0), loopback, &config, Security::Plain).expect("a port is free")
 }
 

@@ -29,7 +29,8 @@ pub(super) async fn run(outbox: &Outbox, mut stream: impl AsyncWrite + Unpin) ->
         let buffer = outbox.pop_bulk();
         let mut bulk = buffer.as_deref().map_or(&[][..], Vec::as_slice);
         loop {
-            let (urgent, portion) = (outbox.take_urgent(), portions.split_off(&mut bulk));
+            let urgent = outbox.take_urgent();
+            let portion = portions.split_off(&mut bulk);
             stream.write_all_buf(&mut Buf::chain(&urgent[..], portion)).await?;
             stream.flush().await?;
             if bulk.is_empty() {
@@ -53,7 +54,8 @@ impl Portions {
     /// least `MIN_PORTION`.
     fn split_off<'a>(&mut self, bulk: &mut &'a [u8]) -> &'a [u8] {
         if self.since.elapsed() >= INTERVAL {
-            (self.since, self.written) = (Instant::now(), 0);
+            self.since = Instant::now();
+            self.written = 0;
         }
         let limit = MIN_PORTION.max(self.written / 4);
         let mut ends = format::datagrams(bulk, 0).map(|it| it.end);

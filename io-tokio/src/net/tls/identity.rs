@@ -144,7 +144,8 @@ mod tests {
 
     #[tokio::test]
     async fn nodes_exchange_keys_by_x25519() -> Result<(), Box<dyn std::error::Error>> {
-        let (folder, (near, far)) = (certificates()?, tokio::io::duplex(1 << 16));
+        let folder = certificates()?;
+        let (near, far) = tokio::io::duplex(1 << 16);
         let path = |name| folder.path().join(name);
         let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
         let node = Identity::read(&path("a.crt"), &path("a.key"))?;
@@ -159,7 +160,8 @@ mod tests {
     #[tokio::test]
     async fn an_open_connection_keeps_no_revocation_lists_in_memory()
     -> Result<(), Box<dyn std::error::Error>> {
-        let (folder, (near, far)) = (certificates()?, tokio::io::duplex(1 << 16));
+        let folder = certificates()?;
+        let (near, far) = tokio::io::duplex(1 << 16);
         let path = |name| folder.path().join(name);
         let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
         let node = Identity::read(&path("a.crt"), &path("a.key"))?;

@@ -83,7 +83,9 @@ impl TlsConfig {
         ca: impl Into<PathBuf>,
         name: impl Into<String>,
     ) -> Self {
-        let (certificate, key, ca) = (certificate.into(), key.into(), ca.into());
+        let certificate = certificate.into();
+        let key = key.into();
+        let ca = ca.into();
         Self { certificate, key, ca, crl: None, names: vec![name.into()], is_client: false }
     }
 

@@ -31,7 +31,8 @@ impl Trust {
         }
         let file = Pem::read(ca)?;
         let crls = crl.map(RevocationLists::read).transpose()?.unwrap_or_default();
-        let (certificates, mut anchors) = (file.certificates()?, Vec::new());
+        let certificates = file.certificates()?;
+        let mut anchors = Vec::new();
         for certificate in &certificates {
             let anchor = webpki::anchor_from_trusted_cert(certificate)
                 .map_err(|error| causes::in_file(ca, &causes::convert(error)))?;

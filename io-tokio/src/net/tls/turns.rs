@@ -19,7 +19,8 @@ impl Turns {
     /// Do not await two of these futures concurrently in one task: they would keep waking each
     /// other.
     pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
-        let (mut work, mut next) = (pin!(work), pin!(self.next()));
+        let mut work = pin!(work);
+        let mut next = pin!(self.next());
         let polling = poll_fn(|cx| {
             let _turn = ready!(next.as_mut().poll(cx));
             next.set(self.next());

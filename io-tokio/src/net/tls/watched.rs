@@ -104,7 +104,8 @@ impl<F: Files> Watched<F> {
     /// The polling loop. Invalid files are reported once, but are tried at every poll, since a
     /// certificate can become valid with time.
     fn follow(this: &Weak<Self>) {
-        let (mut seen, mut reported) = (Vec::new(), Vec::new());
+        let mut seen = Vec::new();
+        let mut reported = Vec::new();
         loop {
             thread::sleep(INTERVAL);
             let Some(this) = this.upgrade() else { return };
@@ -131,19 +132,22 @@ impl<F: Files> Watched<F> {
 impl<F: Files> Version<F> {
     fn read(files: F, in_use: Option<&F::Loaded>) -> Result<Arc<Self>, TlsError> {
         // Take the stamps first, so that the next poll notices a change during the load.
-        let (stamps, loaded) = (stamps(&files), files.load(in_use)?);
+        let stamps = stamps(&files);
+        let loaded = files.load(in_use)?;
         Ok(Arc::new(Self { loaded, files, stamps, error: Mutex::default() }))
     }
 
     fn read_partly(&self) -> Option<Arc<Self>> {
         let stamps = Some(stamps(&self.files)).filter(|it| *it != self.stamps)?;
-        let (loaded, files) = (self.files.load_partly(&self.loaded)?, self.files.clone());
+        let loaded = self.files.load_partly(&self.loaded)?;
+        let files = self.files.clone();
         Some(Arc::new(Self { loaded, files, stamps, error: self.error().into() }))
     }
 
     fn merge(&self, in_use: &Self) -> Option<Arc<Self>> {
         let loaded = self.files.merge(&self.loaded, &in_use.loaded)?;
-        let (files, stamps) = (self.files.clone(), self.stamps.clone());
+        let files = self.files.clone();
+        let stamps = self.stamps.clone();
         Some(Arc::new(Self { loaded, files, stamps, error: self.error().into() }))
     }
 

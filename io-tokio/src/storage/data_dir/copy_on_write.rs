@@ -66,7 +66,8 @@ impl StorageBackend for CopyOnWrite {
 
     fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut changes = lock(&self.changes);
-        (changes.length, changes.shortest) = (length, changes.shortest.min(length));
+        changes.length = length;
+        changes.shortest = changes.shortest.min(length);
         for (at, bytes) in &mut changes.writes {
             bytes.truncate(count_before(length, *at, bytes));
         }

@@ -121,17 +121,22 @@ impl Disk {
     /// Replaces a lost file, atomically.
     pub(super) fn rewrite(&mut self, image: &Commit) -> Result<(), Failure> {
         let State::Lost(loss, former) = &self.state else { return Ok(()) };
-        let (location, loss) = (self.entry.location(), loss.clone());
+        let location = self.entry.location();
+        let loss = loss.clone();
         let path = location.file().to_owned();
         match replace(&mut self.entry, &location, image, &loss, former.as_ref()) {
-            Ok(state) => (self.state, self.failure) = (state, None),
+            Ok(state) => {
+                self.state = state;
+                self.failure = None;
+            }
             Err(error) => {
                 location.remove_draft();
                 let cause = error.to_string();
                 return Err(self.pause_after(Failure::Rewrite { path, loss, cause }));
             }
         }
-        let (path, advice) = (path.display(), loss.advice());
+        let path = path.display();
+        let advice = loss.advice();
         tracing::warn!(target: TARGET, "{path} {loss}; the node has written it anew from memory{advice}");
         Ok(())
     }
@@ -155,7 +160,8 @@ impl Disk {
     fn lose(&mut self, loss: Loss) {
         if let State::Open(file, _) = &mut self.state {
             file.abandon();
-            (self.state, self.failure) = (State::Lost(loss, file.metadata().ok()), None);
+            self.state = State::Lost(loss, file.metadata().ok());
+            self.failure = None;
         }
     }
 

@@ -127,7 +127,8 @@ impl RecordFile {
     }
 
     fn compact(&mut self, size: u64) -> Result<(), redb::Error> {
-        let (length, (compacted, former_size)) = (self.metadata()?.len(), self.compacted);
+        let length = self.metadata()?.len();
+        let (compacted, former_size) = self.compacted;
         let is_worthwhile = length >= 2 * compacted || 2 * size < former_size;
         if length > SLACK + 4 * size && is_worthwhile {
             // Recorded first, so that a failed compaction is not repeated at once.

@@ -52,7 +52,8 @@ struct Expected {
 
 impl Guard {
     pub(super) fn new(file: File) -> io::Result<Self> {
-        let (backend, length) = (FileBackend::new(file.try_clone()?), file.metadata()?.len());
+        let backend = FileBackend::new(file.try_clone()?);
+        let length = file.metadata()?.len();
         let header = header::read(&backend)?;
         let condition = Condition::Intact;
         let expected = Expected { header, length, modified: None, condition, is_read_only: false };

@@ -146,8 +146,10 @@ mod tests {
     #[test]
     fn a_file_is_replaced_with_its_permissions_its_comments_and_its_links() -> io::Result<()> {
         let folder = tempfile::tempdir()?;
-        let (file, link) = (folder.path().join("group.key"), folder.path().join("link"));
-        let (old, next) = (Key::generate(), Key::generate());
+        let file = folder.path().join("group.key");
+        let link = folder.path().join("link");
+        let old = Key::generate();
+        let next = Key::generate();
         fs::write(&file, format!("{}\n\n # of the weather group\n", *old.to_text()))?;
         fs::set_permissions(&file, Permissions::from_mode(0o400))?;
         symlink(&file, &link)?;
@@ -182,7 +184,8 @@ mod tests {
     fn a_file_in_base64_is_rewritten_with_the_same_key() -> io::Result<()> {
         let file = tempfile::NamedTempFile::new()?;
         fs::write(&file, format!("# of serf\n{}+/s=\n", "+/v7".repeat(10)))?;
-        let (mut ring, next) = (KeyRing::read(file.path()).expect("a ring"), Key::generate());
+        let mut ring = KeyRing::read(file.path()).expect("a ring");
+        let next = Key::generate();
         ring.install(&next).expect("there is room");
         ring.write(file.path())?;
         let text = format!("# of serf\n{}\n{}\n", "fb".repeat(32), *next.to_text());

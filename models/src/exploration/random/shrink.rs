@@ -94,7 +94,8 @@ impl Shrinking<'_> {
             if run.violation.is_some() {
                 return Ok(Some(run));
             }
-            (seed, effort) = (seed.wrapping_add(1), effort + effort_of(&run));
+            seed = seed.wrapping_add(1);
+            effort += effort_of(&run);
         }
         Ok(None)
     }

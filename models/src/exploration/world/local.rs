@@ -65,13 +65,15 @@ impl<X: Protocol<ModelPeer>, S> Local<X, S> {
     /// Advances the timers by one round or tick.
     pub(super) fn wait(&mut self) {
         for Armed { earliest, latest, .. } in &mut self.timers {
-            (*earliest, *latest) = (earliest.saturating_sub(1), latest.saturating_sub(1));
+            *earliest = earliest.saturating_sub(1);
+            *latest = latest.saturating_sub(1);
         }
     }
 
     /// Crashes the node. It counts as started even if it crashes during its start step.
     pub(super) fn crash(&mut self) {
-        (self.alive, self.started) = (false, true);
+        self.alive = false;
+        self.started = true;
         self.timers.clear();
     }
 

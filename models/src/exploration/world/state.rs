@@ -79,7 +79,9 @@ impl Flight {
 impl State {
     /// Copies the other state, reusing the allocations.
     pub(super) fn copy_from(&mut self, other: &Self) {
-        (self.issued, self.left, self.partition) = (other.issued, other.left, other.partition);
+        self.issued = other.issued;
+        self.left = other.left;
+        self.partition = other.partition;
         self.locals.clone_from(&other.locals);
         self.flights.clone_from(&other.flights);
         if !(self.torn.is_empty() && other.torn.is_empty()) {

@@ -127,7 +127,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         let mut earlier = Vec::new();
         if let Some(view) = view {
             let given = self.run_once(local, NodeInput::View(view), &mut seeded(0), tally);
-            (local, earlier) = (given.outcome.local, given.handled);
+            local = given.outcome.local;
+            earlier = given.handled;
         }
         let runs = match seed {
             Some(seed) => Ok(vec![self.run_once(local, input, &mut seeded(seed), tally)]),
@@ -207,7 +208,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             NodeInput::View(view) => Event::Request((self.host.as_ref()?.set_view)(view.to_vec())),
             NodeInput::Change(change) => Event::Request((self.host.as_ref()?.change)(change)),
             NodeInput::Start => {
-                (local.alive, local.started) = (true, true);
+                local.alive = true;
+                local.started = true;
                 Event::Start
             }
             NodeInput::Request(index) => Event::Request(request(index)),

@@ -19,7 +19,8 @@ impl Generator {
             (self.scenario.config.probe_interval() * JOINING, self.scenario.nodes);
         // Turn off chained joining, in which node `i` joins through the address of node `i - 1`.
         // After the addresses are swapped, that chain could form a cycle.
-        (self.scenario.is_encrypted, self.scenario.is_chained) = (true, false);
+        self.scenario.is_encrypted = true;
+        self.scenario.is_chained = false;
         if self.one_in(2) {
             self.scenario.disk.get_or_insert(Duration::from_millis(5));
         }

@@ -32,7 +32,9 @@ impl Generator {
             let tombstones = self.one_of(&[0, 400, 1 << 20]);
             let (retention, batch) = (self.time(500..=20_000), self.one_of(&[1, 1000, 1 << 18]));
             let limits = &mut self.scenario.config.limits;
-            (limits.tombstones, limits.retention, limits.batch) = (tombstones, retention, batch);
+            limits.tombstones = tombstones;
+            limits.retention = retention;
+            limits.batch = batch;
         }
         self.add_some_of(KINDS, span);
         // Add writes close in time to the other steps, where they are most likely to expose bugs.

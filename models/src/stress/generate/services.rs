@@ -42,7 +42,8 @@ impl Generator {
         // The number of steps serves as a pseudo-random value that enables each option in some
         // scenarios.
         if self.scenario.steps.len().is_multiple_of(4) {
-            (self.scenario.prefers_gaps, self.scenario.config.lag_allowance) = (true, 512 << 10);
+            self.scenario.prefers_gaps = true;
+            self.scenario.config.lag_allowance = 512 << 10;
         }
         self.scenario.mixes_topics = self.scenario.steps.len() % 5 < 2;
         self.scenario.trickles = self.scenario.steps.len().is_multiple_of(3);

@@ -67,12 +67,14 @@ const STEPS: &[fn(&mut Action)] = &[
     },
     |action| {
         if let Action::Write(writes) = action {
-            (writes.bytes, writes.confirmation) = (writes.bytes.and(Some(4)), None);
+            writes.bytes = writes.bytes.and(Some(4));
+            writes.confirmation = None;
         }
     },
     |action| {
         if let Action::Search(search) | Action::ClientSearch { search, .. } = action {
-            (search.bytes, search.delay) = (1, Duration::ZERO);
+            search.bytes = 1;
+            search.delay = Duration::ZERO;
         }
     },
     |action| {

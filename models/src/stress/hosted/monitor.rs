@@ -197,7 +197,8 @@ impl<'a> Monitor<'a> {
     /// Handles an "eventually always" predicate that has become false again. This is a violation
     /// only once `settle_within` has passed since the recovery.
     fn lapse(&mut self, index: usize) -> Verdict {
-        (self.held[index], self.settled_since) = (false, None);
+        self.held[index] = false;
+        self.settled_since = None;
         if self.waited < Some(self.check.settle_within) {
             return Ok(());
         }

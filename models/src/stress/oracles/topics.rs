@@ -244,7 +244,9 @@ impl TopicOracle {
             Topics,
             "{name} gets message {index} of {from} on {topic}, and not one of {allowed:?}"
         );
-        (stream.earliest, stream.accounted, stream.next) = (index + 1, 0, Some(index + 1));
+        stream.earliest = index + 1;
+        stream.accounted = 0;
+        stream.next = Some(index + 1);
         cluster.coverage.count(Counter::Publications);
         stream.latest = Some(published[&key][index].sequence);
         self.check_order(cluster, &self.subscriptions[subscription], key)
@@ -306,8 +308,8 @@ impl TopicOracle {
             Topics,
             "{name} misses {count} messages on {topic} that {from} has not published"
         );
-        (stream.accounted, stream.next) =
-            (stream.accounted + count, stream.next.map(|next| next + count));
+        stream.accounted += count;
+        stream.next = stream.next.map(|next| next + count);
         cluster.coverage.add(
             if lagged { Counter::PublicationsDropped } else { Counter::PublicationsMissed },
             count as u64,

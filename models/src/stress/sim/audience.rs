@@ -115,7 +115,8 @@ impl Audiences {
         self.unsettled.append(&mut self.joining);
         self.of.retain(|process, _| self.established.contains(process));
         self.of.insert(process, if is_found { self.established.clone() } else { Pids::new() });
-        (self.is_split, self.founder) = (true, is_found.then_some(process));
+        self.is_split = true;
+        self.founder = is_found.then_some(process);
         self.unsettle(now, process);
     }
 
@@ -130,7 +131,8 @@ impl Audiences {
     /// have found each other.
     pub(crate) fn settle(&mut self, now: Duration, members: &[Pid]) {
         if now >= self.disturbed_until + self.settling && !self.unsettled.is_empty() {
-            (self.is_split, self.founder) = (false, None);
+            self.is_split = false;
+            self.founder = None;
             self.unsettled.clear();
             for &member in members {
                 self.establish(member, members.iter().copied());

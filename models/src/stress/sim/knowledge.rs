@@ -68,7 +68,9 @@ impl Cluster<'_> {
             && self.nodes.iter().all(|it| it.disk.deadline() == Duration::MAX)
         {
             let it = &mut self.knowledge;
-            (it.informed, it.whole, it.is_on_disks) = (members.clone(), members, true);
+            it.informed = members.clone();
+            it.whole = members;
+            it.is_on_disks = true;
         }
     }
 

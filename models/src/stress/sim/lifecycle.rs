@@ -140,7 +140,8 @@ impl ClusterSim<'_> {
         let process = &mut self.cluster.processes[pid];
         if !process.was_ready && process.is_running_member() && process.endpoint.readiness().is_ok()
         {
-            (process.was_ready, process.joined) = (true, Some(self.cluster.now));
+            process.was_ready = true;
+            process.joined = Some(self.cluster.now);
             let waiting = std::mem::take(&mut process.when_ready);
             self.cluster
                 .audiences
@@ -180,7 +181,8 @@ impl ClusterSim<'_> {
 
     pub(super) fn start_client(&mut self, seed: usize, is_behind_nat: bool) -> Pid {
         let mut config = self.cluster.scenario.config.clone();
-        (config.client, config.expected_size) = (true, None);
+        config.client = true;
+        config.expected_size = None;
         let port = 10_000 + self.cluster.processes.len() as u16;
         let builder = Endpoint::builder().config(config).seeds([self.cluster.nodes[seed].address]);
         let pid = self.spawn(

@@ -39,7 +39,9 @@ fn requirement(Confirmation { by, processed }: Confirmation) -> Requirement {
         Quorum::AtLeast(members) => (Recipients::all(), 100, Some(members)),
     };
     let mut requirement = Requirement::from(recipients);
-    (requirement.share, requirement.at_least) = (f64::from(percent) / 100.0, at_least);
-    (requirement.processed, requirement.timeout) = (processed, TIMEOUT);
+    requirement.share = f64::from(percent) / 100.0;
+    requirement.at_least = at_least;
+    requirement.processed = processed;
+    requirement.timeout = TIMEOUT;
     requirement
 }

@@ -79,7 +79,8 @@ fn case<X: Protocol<ModelPeer>>(
     scheduler: Scheduler,
 ) -> Case<X, Asker> {
     let (mut settings, name) = (Settings::every(Ticks(1)), name());
-    (settings.fanout, settings.patience) = (fanout, patience);
+    settings.fanout = fanout;
+    settings.patience = patience;
     let mut setting = Setting::new(group(4, &recast(&Machine::new(settings))), Asker, scheduler);
     let set = MEMBERS
         .map(|it| (it, Request::Set(name.clone(), Value::new(value(it)).expect("it is finite"))));

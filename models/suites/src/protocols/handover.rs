@@ -264,7 +264,8 @@ impl Scenario {
         let mut setting = Setting::new(nodes, (), scheduler);
         setting.requests = self.inputs();
         setting.symmetric = self.is_symmetric;
-        (setting.faults.loss, setting.faults.duplication) = (Fault::Unlimited, Fault::Unlimited);
+        setting.faults.loss = Fault::Unlimited;
+        setting.faults.duplication = Fault::Unlimited;
         let mut properties = vec![
             Property::new(EXCLUSIVE, Always, move |at| self.is_exclusive(at)),
             Property::new(INTACT, Always, move |at| {

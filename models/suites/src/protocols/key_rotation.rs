@@ -154,7 +154,8 @@ impl Operator {
             Notice::Finished(BEGIN, _) => return Some(self.advance()),
             Notice::Finished(_, survey) => {
                 let progress = survey.progress(next());
-                (host.steps, host.reported) = (host.steps + 1, Some(progress));
+                host.steps += 1;
+                host.reported = Some(progress);
                 return (progress < Progress::Done && host.steps < MAX_STEPS)
                     .then(|| self.advance());
             }

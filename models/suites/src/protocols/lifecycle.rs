@@ -342,11 +342,13 @@ fn restart() -> World<Machine> {
         let mut later = later_life(node).expect("a second life");
         later.protocol = Host::new(node.protocol.process.clone().restarted());
         for host in [&mut node.protocol, &mut later.protocol] {
-            (host.may_restart, host.is_probing) = (true, true);
+            host.may_restart = true;
+            host.is_probing = true;
         }
         later_lives.push(later);
     }
-    (faults.crash, *restarts) = (Fault::AtMost(1), 1);
+    faults.crash = Fault::AtMost(1);
+    *restarts = 1;
     world
 }
 

@@ -149,7 +149,9 @@ pub(super) fn suites() -> Vec<Suite> {
 /// message, so even tiny maps exercise that splitting.
 fn settings() -> Settings {
     let mut settings = Settings::every(Ticks(1));
-    (settings.batch, settings.branching, settings.timeout) = (1, 2, 1);
+    settings.batch = 1;
+    settings.branching = 2;
+    settings.timeout = 1;
     settings
 }
 

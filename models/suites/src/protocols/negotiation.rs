@@ -65,7 +65,8 @@ fn world<X: Protocol<ModelPeer>>(
     };
     let mut setting = Setting::new(group(2, &machine(&["a", "b"])), (), Scheduler::Rounds);
     setting.nodes[1].protocol = machine(of_b);
-    (setting.faults.loss, setting.faults.duplication) = (Fault::AtMost(2), Fault::AtMost(1));
+    setting.faults.loss = Fault::AtMost(2);
+    setting.faults.duplication = Fault::AtMost(1);
     setting.first_requests = vec![(A, recast(&Request::Up(B)))];
     setting.requests = recast(&requests);
     let settles = claim(SETTLES, PropertyKind::AgainIfFair, |a, b| {

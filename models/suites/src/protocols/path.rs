@@ -223,7 +223,8 @@ fn restart<X: Machine>() -> Case<X, ()> {
     let settings = Settings { probes: 1, ..SETTINGS };
     let mut case = case([settings; 2], PROMPT, [&[Send(Frame, 2)], &[Send(Frame, 1)]], GIVING_UP);
     let setting = &mut case.setting;
-    (setting.faults.loss, setting.faults.crash) = (Fault::AtMost(1), Fault::AtMost(1));
+    setting.faults.loss = Fault::AtMost(1);
+    setting.faults.crash = Fault::AtMost(1);
     setting.later_lives = setting.nodes.iter().filter_map(later_life).collect();
     setting.restarts = 1;
     case

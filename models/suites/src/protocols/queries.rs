@@ -173,7 +173,8 @@ impl Script for User {
 /// answer at a time.
 fn settings() -> Settings {
     let mut settings = Settings::every(Ticks(1), Ticks(1));
-    (settings.short, settings.budget) = (0, 1);
+    settings.short = 0;
+    settings.budget = 1;
     settings
 }
 

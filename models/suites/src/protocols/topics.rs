@@ -236,7 +236,8 @@ fn late<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn unread<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.backlog, settings.capacity) = (1, 1);
+    settings.backlog = 1;
+    settings.capacity = 1;
     let slow = Subscribe { pattern: "a".parse().expect("it is valid"), reads: false };
     let steps = (vec![slow, subscribe("b")], [publish(["a", "a"]), vec![Read]].concat());
     let mut case = case(settings, steps, &[IN_ORDER, TRUTHFUL, ISOLATED, GOES_ON]);
@@ -278,7 +279,8 @@ fn forgotten<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn draining<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.window, settings.patience) = (1, 1);
+    settings.window = 1;
+    settings.patience = 1;
     let first = vec![subscribe("a"), Step::Report(Report::Progress)];
     let mut case = case(settings, (first, publish(["a", "a"])), &[IN_ORDER, PATIENT]);
     case.setting.scheduler = Scheduler::Asynchronous { in_flight: 2 };

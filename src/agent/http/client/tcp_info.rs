@@ -33,7 +33,8 @@ pub(super) struct TcpInfo {
 impl TcpInfo {
     /// Looks up a connection. This does not block, since the kernel answers within the `send`.
     pub(super) fn of(local: SocketAddr, peer: SocketAddr) -> io::Result<Self> {
-        let (kind, protocol) = (Type::DGRAM.nonblocking(), Some(NETLINK_SOCK_DIAG.into()));
+        let kind = Type::DGRAM.nonblocking();
+        let protocol = Some(NETLINK_SOCK_DIAG.into());
         let mut kernel = Socket::new(AF_NETLINK.into(), kind, protocol)?;
         kernel.send(&request(local, peer))?;
         let mut response = [0; 1024];
@@ -52,7 +53,9 @@ fn request(local: SocketAddr, peer: SocketAddr) -> Vec<u8> {
         SocketAddr::V4(address) => (u128::from(address.ip().to_bits()) << 96).to_be_bytes(),
         SocketAddr::V6(address) => address.ip().octets(),
     };
-    let (sequence_and_sender, any_state, no_cookie) = ([0; 8], [0xff; 4], [0xff; 8]);
+    let sequence_and_sender = [0; 8];
+    let any_state = [0xff; 4];
+    let no_cookie = [0xff; 8];
     let fields: [&[u8]; _] = [
         &((HEADER + REQUEST) as u32).to_ne_bytes(),
         &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),

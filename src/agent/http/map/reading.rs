@@ -38,14 +38,16 @@ impl Exchange {
     pub(in crate::agent::http) async fn list(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
-        let (limit, after) =
-            (query.take("limit")?, query.take::<String>("after")?.unwrap_or_default());
-        let (is_preview, prefix) = (query.flag("preview")?, query.into_prefix()?);
+        let limit = query.take("limit")?;
+        let after = query.take::<String>("after")?.unwrap_or_default();
+        let is_preview = query.flag("preview")?;
+        let prefix = query.into_prefix()?;
         let encode = if is_preview { preview } else { |item| line(&Item::from(item)) };
         let mark = service.check_map(refuse_stale).await?;
         let start = format!("{{\"synchronized\":{},\"items\":[\n", mark.synchronized);
         let items = service.cluster.map().list_after(&prefix, &after);
-        let (node, first_mark) = (service.clone(), mark.clone());
+        let node = service.clone();
+        let first_mark = mark.clone();
         let end = iter::once_with(move || {
             Staleness::field(node.closing_mark(first_mark).stale.as_ref()) + "}\n"
         });
@@ -58,7 +60,8 @@ impl Exchange {
     pub(in crate::agent::http) async fn export(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
-        let (allows_stale, prefix) = (query.flag("allow_stale")?, query.into_prefix()?);
+        let allows_stale = query.flag("allow_stale")?;
+        let prefix = query.into_prefix()?;
         if allows_stale && refuse_stale {
             return Err(Failure::invalid("give either allow_stale or refuse_stale"));
         }

@@ -33,7 +33,8 @@ impl Exchange {
         key: String,
         body: Upload,
     ) -> Result<Response, Failure> {
-        let (ephemeral, ttl_ms) = (self.query.flag("ephemeral")?, self.query.take("ttl_ms")?);
+        let ephemeral = self.query.flag("ephemeral")?;
+        let ttl_ms = self.query.take("ttl_ms")?;
         let wanted = self.query.into_requirement()?;
         let entry = Entry::new(key, read(body, MAX_VALUE).await?)?;
         Ok(outcome(self.service.put(Put { entry, ephemeral, ttl_ms, wanted }).await?, Vec::new()))
@@ -46,8 +47,8 @@ impl Exchange {
 
     pub(in crate::agent::http) async fn delete_prefix(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
-        let (prefix, everything) =
-            (query.take("prefix")?.unwrap_or_default(), query.flag("everything")?);
+        let prefix = query.take("prefix")?.unwrap_or_default();
+        let everything = query.flag("everything")?;
         let request = DeletePrefix { prefix, everything, wanted: query.into_requirement()? };
         Ok(outcome(service.delete_prefix(&request).await?, Vec::new()))
     }

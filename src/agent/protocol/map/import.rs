@@ -84,7 +84,8 @@ pub fn parse(file: &[u8]) -> Result<(Vec<Entry>, Vec<String>), ImportError> {
     let lines = text.lines().zip(1..).filter_map(|(line, number)| Some((content(line)?, number)));
     let mut lines = lines.peekable();
     let is_json = lines.peek().is_some_and(|(line, _)| line.starts_with('{'));
-    let (mut numbers, mut warnings) = (HashMap::new(), Warnings::default());
+    let mut numbers = HashMap::new();
+    let mut warnings = Warnings::default();
     let mut read = |line, number| {
         let entry = if is_json { json(line) } else { assignment(line) }?;
         if !is_json && let Some(Resemblance { format, reading }) = Resemblance::of(line) {

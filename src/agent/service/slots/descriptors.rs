@@ -93,7 +93,8 @@ pub fn reserve_descriptors(transport: crate::cluster::Transport) {
     let connections = transport.max_connections() as u64;
     CONNECTIONS.fetch_max(connections, Relaxed);
     raise_descriptor_limit();
-    let (limit, needed) = (descriptor_limit(), needed_descriptors());
+    let limit = descriptor_limit();
+    let needed = needed_descriptors();
     if connections > 0 && limit < connections + RESERVED {
         tracing::warn!(
             "the limit of open files is {limit}, and over TCP each member takes two; raise it (ulimit -n) to {needed}"

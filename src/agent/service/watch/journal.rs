@@ -135,7 +135,8 @@ impl Journal {
     /// Reads the snapshot from the key `after` on. Keys created after the cursor was opened are
     /// skipped, because they follow in the queue.
     fn read_snapshot(&self, cursor: &mut Cursor, after: &str, size: usize) -> Vec<Change> {
-        let (mut changes, mut passed) = (Vec::new(), 0);
+        let mut changes = Vec::new();
+        let mut passed = 0;
         for (version, numbers) in self.keys.range::<str, _>((Excluded(after), Unbounded)) {
             if !version.is_deleted() && numbers.created <= cursor.position {
                 changes.push(version.change());
@@ -151,12 +152,15 @@ impl Journal {
     }
 
     fn read_queue(&mut self, cursor: &mut Cursor, size: usize) -> Vec<Change> {
-        let (mut changes, mut passed, start) = (Vec::new(), 0, cursor.position);
+        let mut changes = Vec::new();
+        let mut passed = 0;
+        let start = cursor.position;
         for (&number, (version, created)) in self.queue.range(start + 1..) {
             if !version.is_deleted() || *created <= start {
                 changes.push(version.change());
             }
-            (cursor.position, passed) = (number, passed + version.size());
+            cursor.position = number;
+            passed += version.size();
             if passed >= size {
                 break;
             }

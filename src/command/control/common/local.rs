@@ -97,7 +97,8 @@ impl Connection {
     async fn open(node: SocketAddr, path: &Path) -> Result<Self> {
         let stream = connect_control_socket(path).await;
         let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
-        let (stream, used) = (BufReader::new(stream), Instant::now());
+        let stream = BufReader::new(stream);
+        let used = Instant::now();
         let mut connection = Self { node, path: path.into(), stream, used };
         // A suspended node still accepts connections, so only a response shows that it runs.
         let request = Request::Members(Read::default());
@@ -145,7 +146,8 @@ impl Connection {
         request: &Request,
         wanted: Option<&Confirmation>,
     ) -> Result<Answer<Value>> {
-        let (node, path) = (self.node, self.path.clone());
+        let node = self.node;
+        let path = self.path.clone();
         let within = wanted.map(|requirement| requirement.wanted().within);
         // The node waits up to `within` for capacity, and as long again for acknowledgements.
         let time = within.unwrap_or_default().saturating_mul(2).saturating_add(RESPONSE_TIMEOUT);

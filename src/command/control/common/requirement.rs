@@ -75,7 +75,7 @@ impl Requirement {
 /// if no confirmation was requested.
 pub(crate) fn outcome(kind: Option<Kind>) -> Outcome {
     match kind {
-        None | Some(Kind::Met) => Outcome::Holds,
+        None | Some(Kind::Met) => Outcome::Success,
         Some(Kind::Missed) => Outcome::Fails,
         Some(Kind::Open) => Outcome::Open,
     }

@@ -146,7 +146,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         if last.as_ref() == Some(&now) {
             sleep(STEP).await;
         }
-        (order.to, order.key) = (Some(now.key), None);
+        order.to = Some(now.key);
+        order.key = None;
         last = Some(now);
     };
     let is_done = rotation.progress == Progress::Done;

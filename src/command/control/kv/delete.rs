@@ -43,7 +43,8 @@ pub(super) struct Delete {
 
 pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Result<Outcome> {
     let &Delete { ref key, prefix, everything, ref confirming } = delete;
-    let (key, wanted) = (key.clone().unwrap_or_default(), confirming.wanted()?);
+    let key = key.clone().unwrap_or_default();
+    let wanted = confirming.wanted()?;
     if !prefix && !everything {
         Write::delete(&key).validate()?;
         let hint = timeout(HINT_TIMEOUT, hint(target, &key)).await;
@@ -70,7 +71,8 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
 /// Returns a hint for the user if `key` does not exist, but other keys begin with it. The user then
 /// probably forgot `--prefix`.
 async fn hint(target: &Target, key: &str) -> Result<Option<String>> {
-    let (mut node, prefix) = (target.connect().await?, key.trim_end_matches('*'));
+    let mut node = target.connect().await?;
+    let prefix = key.trim_end_matches('*');
     let lookup =
         node.ask::<Value>(&Request::Get(Get { key: key.into(), refuse_stale: false })).await?;
     if !matches!(lookup, Answer::Value(Lookup { item: None, .. })) {
@@ -90,7 +92,8 @@ async fn hint(target: &Target, key: &str) -> Result<Option<String>> {
 /// Sends the deletion of a prefix. Its duration depends on the number of keys, so there is no
 /// timeout while the node answers other requests.
 async fn send(target: &Target, request: &Request) -> Result<Written> {
-    let (mut node, mut check) = (target.connect().await?, target.connect().await?);
+    let mut node = target.connect().await?;
+    let mut check = target.connect().await?;
     let mut answer = pin!(node.ask_for::<Value>(request, Duration::MAX));
     loop {
         match timeout(CHECK_INTERVAL, &mut answer).await {

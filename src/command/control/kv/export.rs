@@ -48,7 +48,7 @@ pub(super) async fn run(target: &Target, export: &Export) -> Result<Outcome> {
         Some(path) => export.print_stored(path, prefix, lines),
         None => export.print_replica(target.connect().await?, prefix, lines).await,
     });
-    printed.await.map(|()| Outcome::Holds)
+    printed.await.map(|()| Outcome::Success)
 }
 
 impl Export {

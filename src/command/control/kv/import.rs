@@ -82,11 +82,13 @@ pub(super) async fn run(target: &Target, import: &Import, output: Output) -> Res
     // Send the first entry alone and with confirmation, so that nothing is written if the node
     // rejects the delivery requirement.
     let (first, rest) = entries.split_at(entries.len().min(1));
-    let (mut written, total) = (send(first, true).await?, entries.len());
+    let mut written = send(first, true).await?;
+    let total = entries.len();
     for batch in batches(rest) {
         let done = written.writes;
         written = send(batch, done + batch.len() == total).await.with_context(|| {
-            let (done, total) = (count(done), count(total));
+            let done = count(done);
+            let total = count(total);
             format!(
                 "the import has stopped after at least {done} of {total} keys, and can be repeated"
             )
@@ -98,7 +100,8 @@ pub(super) async fn run(target: &Target, import: &Import, output: Output) -> Res
 
 /// Reads and validates the input, and returns its entries in the order in which to write them.
 async fn prepare(target: &Target, Import { file, format, .. }: &Import) -> Result<Vec<Entry>> {
-    let (file, input) = (file.as_deref(), open_input(file.as_deref())?);
+    let file = file.as_deref();
+    let input = open_input(file)?;
     let Usage { bytes, capacity } = usage(&mut target.connect().await?).await?;
     let read = read(input, file, *format, capacity.max(bytes));
     // Sanitise the error message, since it may quote the file.

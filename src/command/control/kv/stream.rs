@@ -46,7 +46,7 @@ pub(super) async fn list(target: &Target, keys: &Selection, json: bool) -> Resul
     let first = next(&mut node).await?;
     let form = if json { Form::Document } else { Form::List };
     let printer = Printer { form, freshness: keys.freshness, prints_marks: false, cause: None };
-    while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Holds)
+    while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Success)
 }
 
 pub(super) async fn watch(
@@ -70,7 +70,7 @@ pub(super) async fn watch(
     };
     let form = if json { Form::Events } else { Form::Changes };
     let printer = Printer { form, freshness: keys.freshness, prints_marks, cause: None };
-    while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Holds)
+    while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Success)
 }
 
 /// The next line of a list or a watch.
@@ -82,7 +82,8 @@ pub(super) async fn next(node: &mut Connection) -> Result<Change> {
 impl Printer {
     /// Prints `change` and all that follow it.
     async fn run(mut self, node: &mut Connection, mut change: Change) -> Result<()> {
-        let (mut texts, mut is_first) = (String::new(), true);
+        let mut texts = String::new();
+        let mut is_first = true;
         loop {
             let is_mark =
                 matches!(change, Change::StartOfSnapshot | Change::Stale(_) | Change::Fresh);

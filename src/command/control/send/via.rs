@@ -30,7 +30,8 @@ impl Client {
         within: Duration,
         trust: fn(ClusterBuilder) -> ClusterBuilder,
     ) -> Result<Self> {
-        let (config, timeout) = (client::config(label), JOIN_TIMEOUT.min(within));
+        let config = client::config(label);
+        let timeout = JOIN_TIMEOUT.min(within);
         let builder =
             trust(client::builder(&config, via, key_file, transport)?.join_timeout(timeout));
         let advice = |via| {

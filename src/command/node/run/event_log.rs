@@ -163,7 +163,8 @@ impl EventLog {
     }
 
     fn say_joined(&mut self, members: &str) {
-        let (label, size) = (&self.config.label, counted(self.live.len(), "node", "nodes"));
+        let label = &self.config.label;
+        let size = counted(self.live.len(), "node", "nodes");
         log_info(format_args!("joined: {members}; the cluster `{label}` has {size}"));
         if !self.logged.label && self.live.iter().any(|id| !id.address().ip().is_loopback()) {
             self.logged.label = true;
@@ -215,7 +216,8 @@ fn say_loaded(cluster: &Cluster, settings: &Settings) {
 }
 
 fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
-    let (local, advertised) = (cluster.local_address(), cluster.address());
+    let local = cluster.local_address();
+    let advertised = cluster.address();
     // Peer addresses have no IPv6 scope id.
     let is_own = |address| SocketPeer::contact(address).address() == advertised;
     let own = seeds.iter().filter(|seed| matches!(seed, Seed::Address(it) if is_own(*it))).count();

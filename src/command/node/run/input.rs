@@ -106,7 +106,8 @@ impl Backlog {
 
 /// Queues the lines that have arrived together as one batch.
 fn read(queue: &mpsc::Sender<Vec<Bytes>>) -> io::Result<()> {
-    let (mut lines, mut batch) = (Lines::of(terminal::Input::open(), MAX_MESSAGE), Vec::new());
+    let mut lines = Lines::of(terminal::Input::open(), MAX_MESSAGE);
+    let mut batch = Vec::new();
     while let Some(line) = lines.read()? {
         match line {
             Line::Text(text) => batch.push(text),

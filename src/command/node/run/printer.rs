@@ -107,8 +107,9 @@ impl Printer {
     }
 
     fn print_batch(&mut self, first: Event) {
-        let (encoder, mut lines, mut next) =
-            (Encoder::new(&self.cluster), String::new(), Some(first));
+        let encoder = Encoder::new(&self.cluster);
+        let mut lines = String::new();
+        let mut next = Some(first);
         let text = |payload: &[u8]| printable(&String::from_utf8_lossy(payload));
         let mut printed = Printed::default();
         while let Some(event) = next {
@@ -119,7 +120,8 @@ impl Printer {
                     lines += &format!("{}: {}\n", from.address(), text(payload));
                 }
                 (Form::Document, Event::Message { from, sequence, payload, .. }) => {
-                    let (origin, text) = (from.id().to_string(), text(payload));
+                    let origin = from.id().to_string();
+                    let text = text(payload);
                     let delivery = json!({"origin": origin, "sequence": sequence, "text": text});
                     lines += &format!("{}{delivery}\n", self.separator);
                     self.separator = ", ";
@@ -162,13 +164,15 @@ impl Printed {
 
 /// Prints search results. They are not part of the JSON document.
 pub(super) fn print_hit(form: Form, hit: &Hit) {
-    let (server, hops) = (hit.from.id(), hit.hops);
+    let server = hit.from.id();
+    let hops = hit.hops;
     for result in &hit.results {
         match form {
             Form::Text => print(search_text::line(result, &server, hops) + "\n"),
             Form::Document => log_info(search_text::line(result, &server, hops)),
             Form::Events => {
-                let (title, server) = (Content::of(result), server.to_string());
+                let title = Content::of(result);
+                let server = server.to_string();
                 print(Record::Result { title, server, hops }.line());
             }
         }

@@ -145,10 +145,12 @@ impl<'a> Reloading<'a> {
     /// Reloads the settings. Changes that need a restart are not applied, and are reported again at
     /// each reload. On error, no setting has changed.
     async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
-        let (arguments, needs_token) = (self.arguments.clone(), http.is_some());
+        let arguments = self.arguments.clone();
+        let needs_token = http.is_some();
         let tls = cluster.tls().cloned();
         let (mut given, mut overridden, token, settings) = read_in_thread(move || {
-            let (given, settings) = (arguments.given()?, Settings::of(&arguments, tls.as_ref())?);
+            let given = arguments.given()?;
+            let settings = Settings::of(&arguments, tls.as_ref())?;
             let token = if needs_token { settings.operation.token()? } else { None };
             Ok((given, arguments.overridden()?, token, settings))
         })

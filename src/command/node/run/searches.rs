@@ -72,7 +72,8 @@ impl Searches {
 }
 
 async fn print(cluster: Cluster, query: String, mut hits: Search, form: Form) -> (u64, u64) {
-    let (mut servers, mut results) = (0, 0);
+    let mut servers = 0;
+    let mut results = 0;
     while let Some(hit) = hits.next().await {
         tokio::select! {
             () = writable() => {}

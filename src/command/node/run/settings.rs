@@ -108,7 +108,8 @@ impl Arguments {
     /// The values in the configuration file that have no effect, because a flag or a variable gives
     /// a different value.
     pub(super) fn overridden(&self) -> Result<Map<String, Value>> {
-        let (mut in_file, given) = (self.file()?.given()?, self.given()?);
+        let mut in_file = self.file()?.given()?;
+        let given = self.given()?;
         in_file.retain(|name, value| given.get(name) != Some(value));
         Ok(in_file)
     }
@@ -133,7 +134,8 @@ impl Arguments {
     /// environment variables.
     fn base(&self) -> Result<Flags> {
         renamed::check(&self.flags, |key| format!("--{}", key.replace('_', "-")))?;
-        let (mut base, mut of_variables) = (self.file()?, Flags::default());
+        let mut base = self.file()?;
+        let mut of_variables = Flags::default();
         variables::apply(&mut of_variables)?;
         renamed::check(&of_variables, variables::of_setting)?;
         renamed::remove_overridden(&mut base, &of_variables);
@@ -264,7 +266,8 @@ impl Settings {
         tls_in_use: Option<&Tls>,
         errors: &mut Errors,
     ) -> Result<Self> {
-        let (transport, mutual) = (flags.transport.or(file.transport), mutual_tls(flags, &file));
+        let transport = flags.transport.or(file.transport);
+        let mutual = mutual_tls(flags, &file);
         let tls = load_tls(&mutual, transport, tls_in_use);
         let has_tls = !matches!(tls, Ok(None));
         let transport = if has_tls { Transport::Tcp } else { transport.unwrap_or_default() };

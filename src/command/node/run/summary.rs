@@ -20,7 +20,8 @@ pub(super) fn print(
     searches: SearchCounters,
     flushed: Result<(), Unconfirmed>,
 ) {
-    let (metrics, asked) = (cluster.metrics(), cluster.catalogue_metrics());
+    let metrics = cluster.metrics();
+    let asked = cluster.catalogue_metrics();
     printer.finish(json!({
         "asked": asked,
         "searches": searches,

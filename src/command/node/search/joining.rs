@@ -20,7 +20,8 @@ pub(super) async fn wait_for_neighbors(
 ) -> usize {
     let config = cluster.config();
     let period = config.probe_interval();
-    let (mut known, mut since) = (cluster.links().len(), Instant::now());
+    let mut known = cluster.links().len();
+    let mut since = Instant::now();
     while config.overlay.is_some()
         && known < wanted
         && Instant::now() < deadline.min(since + period * STILL)
@@ -28,7 +29,8 @@ pub(super) async fn wait_for_neighbors(
         sleep(period / COUNTS).await;
         let neighbors = cluster.links().len();
         if neighbors != known {
-            (known, since) = (neighbors, Instant::now());
+            known = neighbors;
+            since = Instant::now();
         }
     }
     known

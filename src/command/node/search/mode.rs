@@ -64,7 +64,8 @@ impl ModeFlags {
     /// The mode of the search, in a cluster with these settings.
     pub(super) fn mode(&self, settings: &Settings) -> Result<Mode> {
         self.belong_to_the_mode()?;
-        let (ttl, degree) = (self.ttl.unwrap_or(TTL), self.degree.unwrap_or(DEGREE));
+        let ttl = self.ttl.unwrap_or(TTL);
+        let degree = self.degree.unwrap_or(DEGREE);
         Ok(match self.mode {
             Kind::Flood => Mode::Flood { ttl, degree },
             Kind::Rings => Mode::Rings {

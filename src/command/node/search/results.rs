@@ -69,7 +69,8 @@ impl Results {
 
     /// Starts the clock of the search.
     pub(super) fn begin(&mut self, neighbors: usize) {
-        (self.begun, self.neighbors) = (Instant::now(), neighbors);
+        self.begun = Instant::now();
+        self.neighbors = neighbors;
         let neighbors = counted(neighbors, "neighbour", "neighbours");
         log_info(format_args!("joined: {neighbors}; searching"));
     }
@@ -125,7 +126,8 @@ impl Results {
         let results = counted(self.results.len(), "result", "results");
         let servers = counted(self.servers as usize, "node", "nodes");
         let hops = self.results.iter().map(|find| find.hops);
-        let (nearest, farthest) = (hops.clone().min().unwrap_or(0), hops.max().unwrap_or(0));
+        let nearest = hops.clone().min().unwrap_or(0);
+        let farthest = hops.max().unwrap_or(0);
         let from = if nearest < farthest { format!("{nearest} to ") } else { String::new() };
         let hops = counted(farthest.into(), "hop", "hops");
         let last = seconds(last.seconds);

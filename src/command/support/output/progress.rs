@@ -41,7 +41,8 @@ static LINE: Mutex<Line> = Mutex::new(Line { work: None, is_shown: false, is_ove
 impl Progress {
     /// Starts a task. There is only one at a time.
     pub(crate) fn begin() -> Self {
-        let (begun, is_seen) = (Instant::now(), io::stderr().is_terminal());
+        let begun = Instant::now();
+        let is_seen = io::stderr().is_terminal();
         if is_seen {
             static TICKER: Once = Once::new();
             TICKER.call_once(|| {

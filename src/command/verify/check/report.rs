@@ -106,7 +106,8 @@ impl HtmlReport {
     }
 
     fn push(&mut self, suite: &Suite, completion: Completion) {
-        let (suite, about) = (suite.name.clone(), suite.about.clone());
+        let about = suite.about.clone();
+        let suite = suite.name.clone();
         self.sections.push(Section { suite, about, completion });
     }
 

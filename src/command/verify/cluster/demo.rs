@@ -44,7 +44,8 @@ impl ClusterDemo {
         seed: u64,
         message: &str,
     ) -> Result<Self> {
-        let (loss, json) = (loss.min(MAX_LOSS), output.json);
+        let loss = loss.min(MAX_LOSS);
+        let json = output.json;
         let arguments =
             &Arguments { nodes, view: None, kill: 0.0, loss, period_ms: PERIOD_MS, seed, json };
         output.say(format_args!(
@@ -84,7 +85,8 @@ impl ClusterDemo {
             proof.failure(),
             replay.failure(nodes),
         ];
-        let (failures, loss) = (failures.into_iter().flatten().collect(), arguments.loss());
+        let failures = failures.into_iter().flatten().collect();
+        let loss = arguments.loss();
         Ok(Self { loss, lost, joining, count, members, broadcast, proof, replay, failures })
     }
 }

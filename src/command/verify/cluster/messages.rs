@@ -75,7 +75,9 @@ impl Broadcast {
         text: &str,
     ) -> Result<Self> {
         let mut receivers = Receivers::new(nodes, sender, text);
-        let (start, period, timeout) = (Instant::now(), arguments.period(), arguments.timeout());
+        let start = Instant::now();
+        let period = arguments.period();
+        let timeout = arguments.timeout();
         sender.broadcast(text.to_owned()).await?;
         while receivers.count() < nodes.len() && start.elapsed() < period * timeout {
             sleep(period / 10).await;
@@ -103,19 +105,24 @@ impl Broadcast {
 impl Confirmation {
     /// Sends a message from the first node that all members must acknowledge.
     pub(super) async fn run(arguments: &Arguments, nodes: &[Cluster]) -> Result<Self> {
-        let (size, loss, period) = (arguments.nodes, arguments.loss(), arguments.period());
+        let size = arguments.nodes;
+        let loss = arguments.loss();
+        let period = arguments.period();
         let group = Group { size, crashed: 0.0, loss, latency: LATENCY, period };
         let plan = plan(&DeliveryRequirement { share: 1.0, doubt: 0.0, within: TIMEOUT }, &group)?;
         let batching = Duration::from_millis(arguments.config().reach().tick.0.into());
 
-        let (sender, text) = (&nodes[0], "Do all of you have this?");
+        let sender = &nodes[0];
+        let text = "Do all of you have this?";
         let mut receivers = Receivers::new(nodes, sender, text);
         let deliveries =
             || nodes[1..].iter().map(|it| it.metrics().delivered as usize).sum::<usize>();
-        let (earlier, start) = (deliveries(), Instant::now());
+        let earlier = deliveries();
+        let start = Instant::now();
         let sent = sender.send(text).timeout(TIMEOUT).start().await?;
         let outcome = sent.outcome().await;
-        let (time, delivered) = (start.elapsed(), 1 + deliveries() - earlier);
+        let time = start.elapsed();
+        let delivered = 1 + deliveries() - earlier;
         // Wait for the receivers' events, which can lag behind their acknowledgements.
         while receivers.count() < delivered && start.elapsed() < TIMEOUT {
             sleep(LATENCY).await;

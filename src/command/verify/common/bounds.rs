@@ -52,7 +52,8 @@ impl ProgressLine {
     pub(crate) fn see(&mut self, progress: explore::Progress) {
         let explore::Progress { states, frontier, transitions, bytes } = progress;
         if transitions == 0 {
-            let (found, all) = (count(states), count(states + frontier));
+            let found = count(states);
+            let all = count(states + frontier);
             let what = &self.what;
             return self.line.show(|_| format!("{what}: stateright found {found} of {all} states"));
         }

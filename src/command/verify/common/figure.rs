@@ -48,13 +48,15 @@ pub(crate) fn figure(answer: &Answer) -> Figure {
 /// Prints `digits` digits after the point; for a number below 1, leading zeros do not count.
 fn decimal(answer: &Answer, digits: usize) -> String {
     let Answer::Exact(fraction) = answer else { return String::new() };
-    let (mut scaled, mut places) = (fraction.numer() * 10_u64.pow(digits as u32), digits);
+    let mut scaled = fraction.numer() * 10_u64.pow(digits as u32);
+    let mut places = digits;
     let least = fraction.denom() * 10_u64.pow(digits as u32 - 1);
     while scaled < least {
         scaled *= 10_u64;
         places += 1;
     }
-    let (quotient, rest) = (&scaled / fraction.denom(), &scaled % fraction.denom());
+    let quotient = &scaled / fraction.denom();
+    let rest = &scaled % fraction.denom();
     let text = format!("{:0>width$}", quotient.to_string(), width = places + 1);
     let (before, after) = text.split_at(text.len() - places);
     if rest.bits() == 0 {

@@ -39,7 +39,8 @@ impl Chart {
     }
 
     pub(super) fn draw(&mut self, periods: u32, informed: usize) {
-        let (periods, nodes) = (f64::from(periods), f64::from(self.nodes));
+        let periods = f64::from(periods);
+        let nodes = f64::from(self.nodes);
         let measured = informed as f64 / nodes;
         let predicted = self.theory.informed(periods);
         self.output.say(format_args!(
@@ -57,7 +58,8 @@ impl Chart {
 
 fn bar(measured: f64, predicted: f64) -> String {
     let column = |share: f64| (share * WIDTH as f64).round() as usize;
-    let (filled, marked) = (column(measured), column(predicted).min(WIDTH - 1));
+    let filled = column(measured);
+    let marked = column(predicted).min(WIDTH - 1);
     let cell = |place| match place {
         place if place == marked => '│',
         place if place < filled => '█',

@@ -79,7 +79,8 @@ impl Backpressure {
     /// Returns the request that pauses or resumes the senders, if one is due.
     pub(crate) fn adjust(&mut self, view: &NodeView, events: &mut EventSink) -> Option<Request> {
         if self.must_adjust(view, events) {
-            (self.is_paused, self.deadlocked_at) = (!self.is_paused, None);
+            self.is_paused = !self.is_paused;
+            self.deadlocked_at = None;
         } else if self.is_reading_slowly(view) {
             self.next_renewal = view.now + view.config.gossip_interval / 2;
         } else {

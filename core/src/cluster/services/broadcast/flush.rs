@@ -44,7 +44,8 @@ pub(super) fn check(lifecycle: LifecycleView<'_>, sent: u64) -> Result<(), Uncon
     if sent > 0 && lifecycle.is_unjoined() {
         return Err(Unconfirmed { first: 0, last: sent - 1, silent: Vec::new() });
     }
-    let (view, own) = (lifecycle.view, own_stream(lifecycle.view));
+    let view = lifecycle.view;
+    let own = own_stream(lifecycle.view);
     let mut lagging = lifecycle.machine.leaving.lagging.clone();
     lagging
         .extend(own.subscribers.iter().map(|it| (it.peer, complete_before(own, it.acknowledged))));

@@ -67,7 +67,8 @@ impl Barrier {
 
     /// Notes that a commit of the current state begins. It covers all output held so far.
     pub(super) fn cover(&mut self, notices: usize) {
-        let (steps, messages) = (self.steps - self.stored, self.messages.len());
+        let steps = self.steps - self.stored;
+        let messages = self.messages.len();
         self.covered = Covered { steps, messages, notices };
     }
 

@@ -32,7 +32,8 @@ pub(super) struct Mailbox {
 
 impl Mailbox {
     pub(super) fn new(id: ProtocolId, lane: Lane, budget: MemoryBudget) -> Self {
-        let (quota, (mut header, traffic)) = (Quota::new(budget), Default::default());
+        let quota = Quota::new(budget);
+        let (mut header, traffic) = Default::default();
         encode_message(&Frame::Hosted(id.clone(), Bytes::new()), &mut header);
         Self { id, lane, header: header.into(), inbox: ByteQueue::new(budget), quota, traffic }
     }

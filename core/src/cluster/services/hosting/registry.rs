@@ -60,7 +60,8 @@ impl Registry {
     }
 
     pub(crate) fn start(self, view: &NodeView, seed: u64) -> Result<Hosting, ProtocolError> {
-        let (mut runners, mut lanes) = (Vec::<Runner>::new(), Lane::all());
+        let mut runners = Vec::<Runner>::new();
+        let mut lanes = Lane::all();
         for (text, version, factory) in self.protocols {
             if view.list().is_none() {
                 return Err(ProtocolError::NoMemberList);
@@ -76,8 +77,8 @@ impl Registry {
                 recover(&mut *instance, &text, self.storage.as_ref(), self.guard)?;
             }
             let name = Subject::new(&text).map_err(|why| ProtocolError::InvalidName(text, why))?;
-            let (id, lane) =
-                (ProtocolId { name, version }, lanes.next().ok_or(ProtocolError::TooMany)?);
+            let id = ProtocolId { name, version };
+            let lane = lanes.next().ok_or(ProtocolError::TooMany)?;
             runners.push(Runner::new(
                 view,
                 Mailbox::new(id, lane, view.config.budget()),

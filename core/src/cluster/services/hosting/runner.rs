@@ -73,7 +73,8 @@ impl Runner {
         instance: Box<dyn Instance>,
         guard: Guard,
     ) -> Self {
-        let (me, budget) = (view.id(), view.config.budget());
+        let me = view.id();
+        let budget = view.config.budget();
         Self {
             calls: Calls::new(me, budget),
             barrier: instance.is_durable().then(|| Barrier::new(budget)),
@@ -107,7 +108,8 @@ impl Runner {
 
     /// Returns the protocol's status. The caller fills in `neighbors` and `others`.
     pub(super) fn status(&self, storage: &Storage) -> ProtocolStatus {
-        let (work, name) = (self.instance.work(), self.id().name.as_str());
+        let work = self.instance.work();
+        let name = self.id().name.as_str();
         let storage = self.barrier.is_some().then_some(storage);
         let (panic, store_error) = match self.failure() {
             Some(ProtocolError::Panicked(message)) => (Some(message), None),
@@ -269,7 +271,8 @@ impl Runner {
 
     fn fail(&mut self, error: ProtocolError) {
         self.calls.fail_until(Duration::MAX, &error);
-        (self.phase, self.is_notified) = (Phase::Failed(error), true);
+        self.phase = Phase::Failed(error);
+        self.is_notified = true;
     }
 
     fn may_step(&self) -> bool {
@@ -366,7 +369,8 @@ impl Runner {
         cx: &mut Cx<'_>,
         code: impl Fn(&mut Self, &mut Cx<'_>) -> T,
     ) -> Option<T> {
-        let (guard, mut result) = (self.guard, None);
+        let guard = self.guard;
+        let mut result = None;
         if let Err(message) = guard(&mut || result = Some(code(self, cx))) {
             self.mailbox.warn(cx, Problem::Panicked(message.clone()));
             self.fail(ProtocolError::Panicked(message));

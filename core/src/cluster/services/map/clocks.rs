@@ -75,7 +75,8 @@ impl Clocks {
         let ahead = Duration::from_micros(entry.stamp()).saturating_sub(cx.view.system_time);
         if ahead > TOLERANCE && entry.stamp() > before.saturating_add(INHERITED) {
             self.future_writes += 1;
-            let (from, key) = (cx.view.describe(from), key(entry).into());
+            let from = cx.view.describe(from);
+            let key = key(entry).into();
             self.suspect(cx, from.id);
             cx.events.warn_about(
                 cx.now,
@@ -86,7 +87,8 @@ impl Clocks {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: WritesAck) {
-        let (WritesAck { have: sent, stored: reply, .. }, now) = (message, time(cx.view));
+        let WritesAck { have: sent, stored: reply, .. } = message;
+        let now = time(cx.view);
         let Some(theirs) = reply else {
             send(cx, from, sent, Some(now));
             if Duration::from_millis(sent.abs_diff(now)) > TOLERANCE {
@@ -103,7 +105,8 @@ impl Clocks {
             self.offsets.remove(&from);
             return;
         }
-        let (member, is_ahead) = (cx.view.describe(from), theirs > now);
+        let member = cx.view.describe(from);
+        let is_ahead = theirs > now;
         let size = i64::try_from(offset.as_millis()).unwrap_or(i64::MAX);
         self.offsets.insert(from, if is_ahead { size } else { -size });
         let warning = Warning::ClockOffset { member, offset, is_ahead };

@@ -106,7 +106,8 @@ impl Confirmations {
     /// Begins the *flush*: a leaving node waits until the other members have its writes. Members
     /// that do not support the map are skipped. In an overlay, one neighbour is enough.
     pub(super) fn flush(&mut self, cx: &mut Cx<'_>, writes: u64) {
-        let (mut members, paths) = (Vec::from_iter(cx.view.neighbors()), &cx.transport.paths);
+        let mut members = Vec::from_iter(cx.view.neighbors());
+        let paths = &cx.transport.paths;
         // Two signs show that a member supports the map: an open reliable connection to it, or its
         // announced support for relaying. The second sign is needed because a member that got the
         // writes through a relay may have no connection to this node.
@@ -208,8 +209,8 @@ impl Confirmations {
         due.remove(&cx.view.id());
         let members =
             |is_retry| Vec::from_iter(due.iter().filter(|it| *it.1 == is_retry).map(|it| *it.0));
-        let (overdue, retry) =
-            (members(true), Receipt::WritesAsk(WritesAsk { is_retry: true, ..ask }));
+        let overdue = members(true);
+        let retry = Receipt::WritesAsk(WritesAsk { is_retry: true, ..ask });
         cx.send_receipt(&members(false), Receipt::WritesAsk(ask));
         cx.send_receipt(&overdue, retry);
         let silent = overdue.into_iter().map(|member| (member, retry)).collect();

@@ -79,9 +79,12 @@ impl Snapshot {
     pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         records: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Self, LoadError> {
-        let (mut entries, mut seen, mut members, mut header) =
-            (Vec::new(), Vec::new(), StoredMembers::default(), None);
-        let (mut is_empty, mut is_valid) = (true, true);
+        let mut entries = Vec::new();
+        let mut seen = Vec::new();
+        let mut members = StoredMembers::default();
+        let mut header = None;
+        let mut is_empty = true;
+        let mut is_valid = true;
         for (key, value) in records {
             let value = value.as_ref();
             let read = match key.as_ref() {
@@ -97,7 +100,8 @@ impl Snapshot {
                 }
                 _ => None,
             };
-            (is_empty, is_valid) = (false, is_valid && read.is_some());
+            is_empty = false;
+            is_valid = is_valid && read.is_some();
         }
         let (label, floor, stored, is_complete) = match header {
             _ if is_empty => return Ok(Self::default()),

@@ -110,7 +110,8 @@ impl Owners {
         let changed = self.all.get_mut(&id).filter(|owner| owner.is_live != is_live);
         self.is_settled &= changed.is_none();
         changed.into_iter().flat_map(move |owner| {
-            (owner.is_live, owner.absent_since) = (is_live, None);
+            owner.is_live = is_live;
+            owner.absent_since = None;
             owner.keys.iter().map(move |key| (&**key, is_live))
         })
     }

@@ -26,7 +26,8 @@ impl Item {
     /// The value, without copying it.
     #[must_use]
     pub fn value(&self) -> Bytes {
-        let (encoded, value) = (self.0.encoded(), self.0.value().unwrap_or_default());
+        let encoded = self.0.encoded();
+        let value = self.0.value().unwrap_or_default();
         Bytes::from_owner(Arc::clone(encoded)).slice(encoded.len() - value.len()..)
     }
 

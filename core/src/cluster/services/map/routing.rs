@@ -54,7 +54,8 @@ impl Routing {
         let is_alive = |id| view.get(id).is_some_and(|it| it.state == MemberState::Alive);
         let relays = view.neighbors().filter(|id| is_alive(*id) && view.relays(*id));
         let mut relays = Vec::from_iter(relays.map(|id| (view.zone_of(id), id)));
-        let (own, fanout) = (view.zone_of(view.id()), usize::from(view.config.map_fanout));
+        let own = view.zone_of(view.id());
+        let fanout = usize::from(view.config.map_fanout);
         if !saves_copies(fanout, own, relays.iter().map(|(zone, _)| *zone)) {
             relays.clear();
         }

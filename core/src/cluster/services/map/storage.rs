@@ -192,7 +192,10 @@ impl Storage {
             (Some(changed), Some(mut keys)) if self.intervals.len() < BACKLOG => {
                 changed.append(&mut keys)
             }
-            _ => (self.changed, self.intervals) = (None, BTreeSet::new()),
+            _ => {
+                self.changed = None;
+                self.intervals = BTreeSet::new();
+            }
         }
     }
 
@@ -206,7 +209,8 @@ impl Storage {
     }
 
     pub(super) fn poll(&mut self, lifecycle: LifecycleView<'_>, map: &Machine) -> Option<Commit> {
-        let (view, replica) = (lifecycle.view, map.replica());
+        let view = lifecycle.view;
+        let replica = map.replica();
         if self.committing.is_some()
             || view.now < self.retry_at && !lifecycle.machine.leaving.is_closed()
         {
@@ -239,14 +243,16 @@ impl Storage {
         let committing = self.committing.take();
         let Err(error) = result else {
             let Some((_, state)) = committing else { return false };
-            (self.stored, self.error) = (state, None);
+            self.stored = state;
+            self.error = None;
             self.intervals.clear();
             return true;
         };
         if let Some((keys, _)) = committing {
             self.fail(keys);
         }
-        (self.has_new_members, self.retry_at) = (true, now + RETRY);
+        self.has_new_members = true;
+        self.retry_at = now + RETRY;
         if self.error.replace(error.to_string()).is_none() {
             events.warn(Warning::StoreFailed(error.to_string()));
         }

@@ -76,8 +76,9 @@ impl Write {
     }
 
     pub(super) fn stamped(&self, view: &NodeView) -> map::Write {
-        let (key, value, owner) =
-            (self.key.clone(), self.value.clone(), self.is_ephemeral.then(|| view.id()));
+        let key = self.key.clone();
+        let value = self.value.clone();
+        let owner = self.is_ephemeral.then(|| view.id());
         map::Write { key, value, owner, time: view.system_time.as_micros() as u64 }
     }
 }

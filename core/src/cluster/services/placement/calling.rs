@@ -92,7 +92,8 @@ impl Calling {
         (key, payload): (&[u8], &[u8]),
         timeout: Duration,
     ) -> Result<CallId, ServiceError> {
-        let (target, deadline) = ((handler.clone(), shard), cx.now.saturating_add(timeout));
+        let target = (handler.clone(), shard);
+        let deadline = cx.now.saturating_add(timeout);
         self.windows.check(&cx.view.config, &target)?;
         let open = Open {
             handler,
@@ -158,7 +159,8 @@ impl Calling {
         match submitted {
             Ok(Submitted::Sent(query)) => self.on_sent(id, query),
             Ok(queued @ Submitted::Queued(ticket)) => {
-                (open.query, open.attempt_at) = (Some(queued), open.deadline);
+                open.query = Some(queued);
+                open.attempt_at = open.deadline;
                 self.pausing.insert((open.deadline, id));
                 self.waiting.insert(ticket, id);
             }
@@ -174,7 +176,8 @@ impl Calling {
         let Some(id) = self.waiting.remove(&ticket) else { return };
         let open = self.open.get_mut(&id).expect("it was waiting");
         self.pausing.remove(&(open.attempt_at, id));
-        (open.query, open.attempt_at) = (None, cx.now);
+        open.query = None;
+        open.attempt_at = cx.now;
         match query {
             Some(query) => self.on_sent(id, query),
             None => _ = self.pausing.insert((cx.now, id)),

@@ -53,7 +53,8 @@ pub(super) struct Departure {
 impl Departure {
     /// Records that the handover has begun or advanced.
     pub(super) fn on_progress(&mut self, now: Duration) {
-        (self.progress_at, self.has_stalled) = (now, false);
+        self.progress_at = now;
+        self.has_stalled = false;
     }
 
     /// Restarts the timeout, so that the application has time to stop the shards that no other

@@ -68,7 +68,8 @@ impl Directory {
 
 impl Participants {
     fn read(me: SocketPeer, all: &[Member], name: &str) -> Self {
-        let (key, mut latest) = (Tag::key(name), BTreeMap::new());
+        let key = Tag::key(name);
+        let mut latest = BTreeMap::new();
         let age = |it: &Member| (it.id().epoch(), it.id());
         for it in all {
             let known = latest.entry(it.name()).or_insert(age(it));
@@ -87,7 +88,9 @@ impl Participants {
         tagged.sort_by_key(|(it, _)| (it.name(), Reverse((it.is_live(), age(it)))));
 
         let layout = prevailing(me, &tagged);
-        let (mut members, mut refused, mut previous) = (BTreeMap::new(), Vec::new(), "");
+        let mut members = BTreeMap::new();
+        let mut refused = Vec::new();
+        let mut previous = "";
         for (member, tag) in tagged {
             let tag = tag.filter(|it| it.layout == layout);
             if tag.is_none() || member.name().is_empty() {
@@ -96,8 +99,10 @@ impl Participants {
             // A member that has no name, or was replaced by a newer member of the same name, may
             // still hold shards. It stays a participant with weight 0, so that it hands them over.
             if let Some(Tag { weight, .. }) = tag {
-                let has_name = mem::replace(&mut previous, member.name()) != member.name();
-                members.insert(member.id(), (member.clone(), if has_name { weight } else { 0 }));
+                let is_first_with_name = member.name() != previous;
+                previous = member.name();
+                let weight = if is_first_with_name { weight } else { 0 };
+                members.insert(member.id(), (member.clone(), weight));
             }
         }
         Self { layout, members, refused, tables: BTreeMap::new() }
@@ -148,7 +153,8 @@ fn prevailing(me: SocketPeer, tagged: &[(&Member, Option<Tag>)]) -> Layout {
         }
         let age = Reverse(member.id().epoch());
         let (count, oldest) = votes.entry(layout).or_insert((0, age));
-        (*count, *oldest) = (*count + u32::from(member.is_live()), age.max(*oldest));
+        *count += u32::from(member.is_live());
+        *oldest = age.max(*oldest);
     }
     let winner = votes.into_iter().max_by_key(|(layout, votes)| (layout.is_served, *votes));
     winner.map(|(layout, _)| layout).unwrap_or_default()

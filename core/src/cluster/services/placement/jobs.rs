@@ -140,7 +140,8 @@ impl Mailbox {
     }
 
     pub(super) fn release(&mut self) {
-        (self.is_released, self.is_paused) = (true, false);
+        self.is_released = true;
+        self.is_paused = false;
     }
 
     pub(super) fn resume(&mut self) {

@@ -170,9 +170,10 @@ impl Server {
         // delay its departure, and would only change states that are about to be lost.
         queries.divert(&self.handler, self.has_taker || !cx.lifecycle.is_leaving());
         self.status.obstacle = self.find_obstacle(cx, queries, participants);
-        let (fingerprint, may_create) =
-            (participants.fingerprint(), self.status.obstacle.is_none());
-        let (known, me) = (self.machine.view(), cx.view.id());
+        let fingerprint = participants.fingerprint();
+        let may_create = self.status.obstacle.is_none();
+        let known = self.machine.view();
+        let me = cx.view.id();
         if (known.fingerprint, known.may_create) == (fingerprint, may_create) {
             return;
         }
@@ -235,7 +236,8 @@ impl Server {
     }
 
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
-        let (Self { name, machine, host, .. }, input) = (&mut *self, Input::Event(event));
+        let Self { name, machine, host, .. } = &mut *self;
+        let input = Input::Event(event);
         for (to, envelope) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
             send(cx, &to, name, envelope);
         }
@@ -291,7 +293,8 @@ impl Server {
             Notice::Sent { bytes, .. } => (&mut it.sent, &mut it.bytes_sent, *bytes),
             _ => return,
         };
-        (*count, *total) = (*count + 1, *total + bytes);
+        *count += 1;
+        *total += bytes;
     }
 
     fn touch(&mut self, shard: Shard) -> &mut Mailbox {
@@ -398,7 +401,8 @@ impl Server {
     }
 
     pub(super) fn drained(&self) -> Result<(), PlacementError> {
-        let (held, sending) = (self.machine.held(), self.machine.sending().count());
+        let held = self.machine.held();
+        let sending = self.machine.sending().count();
         Err(match () {
             () if self.machine.is_drained() => return Ok(()),
             () if held.is_empty() || sending > 0 => PlacementError::Draining(held.len() + sending),
@@ -469,7 +473,8 @@ impl Server {
     }
 
     pub(super) fn status(&self, view: &NodeView) -> ServingStatus {
-        let (machine, me) = (&self.machine, view.id());
+        let machine = &self.machine;
+        let me = view.id();
         let unstarted = self.mailboxes.values().filter(|it| !it.is_started()).count();
         let is_misplaced =
             |shard: &&Shard| machine.view().owners.get(**shard as usize) != Some(&me);

@@ -67,7 +67,8 @@ impl Silence {
         cx: &Cx<'_>,
         machine: &Handover<SocketPeer>,
     ) -> Vec<Request<SocketPeer>> {
-        let (awaited, mut requests) = (machine.awaited(), Vec::new());
+        let awaited = machine.awaited();
+        let mut requests = Vec::new();
         self.0.retain(|id, _| awaited.contains(id));
         for to in awaited {
             let new = Awaited { since: cx.now, routed_at: cx.now, chunk_at: Duration::ZERO };

@@ -40,7 +40,8 @@ impl Survey {
         handler: &Subject,
         participants: &Participants,
     ) -> Option<SocketPeer> {
-        let (view, mut unconfirmed) = (cx.view, None);
+        let view = cx.view;
+        let mut unconfirmed = None;
         for id in view.neighbors().filter(|id| !participants.members.contains_key(id)) {
             if !self.bystanders.contains(&id) && self.asking.len() < WINDOW && self.asked.insert(id)
             {

@@ -181,7 +181,9 @@ fn race(members: &[(u32, Candidate<'_>)], shards: u32, depth: usize) -> Vec<Arri
         let seed = move |unit| SipHasher13::new_with_keys(unit, 1).hash(it.name.as_bytes());
         (0..u64::from(it.weight)).map(move |unit| (member, seed(unit)))
     }));
-    let (mut table, mut open, mut step) = (vec![VACANT; shards as usize * depth], shards, 0);
+    let mut table = vec![VACANT; shards as usize * depth];
+    let mut open = shards;
+    let mut step = 0;
     while open > 0 {
         for &(member, seed) in &walks {
             let shard = visit(seed, step, shards);

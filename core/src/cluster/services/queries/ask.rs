@@ -79,7 +79,8 @@ impl Ask {
         if cx.view.lacks(to, Capability::Queries) {
             return Err(CallError::NoHandler);
         }
-        let (members, deadline) = ([to].into(), cx.now.saturating_add(timeout));
+        let members = [to].into();
+        let deadline = cx.now.saturating_add(timeout);
         Ok(Self { name, payload, members, failed: Vec::new(), deadline, is_diverted: true })
     }
 

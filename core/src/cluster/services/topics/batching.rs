@@ -121,7 +121,8 @@ pub(super) struct Candidate<'a> {
 
 impl Batches {
     pub(super) fn new(interval: Duration) -> Self {
-        let (audience, pacer) = (Audience::new(), Pacer::new(interval));
+        let audience = Audience::new();
+        let pacer = Pacer::new(interval);
         let (open, audiences, holders) = Default::default();
         Self { open, audiences, holders, spare: None, audience, latest: 0, pacer }
     }
@@ -226,7 +227,8 @@ impl Batches {
         overflow: Overflow,
     ) -> u32 {
         machine.follow(&mut self.audience, topic.as_bytes());
-        let (members, size) = (self.audience.members.clone(), size(topic.as_bytes(), &first));
+        let members = self.audience.members.clone();
+        let size = size(topic.as_bytes(), &first);
         let batch = self.predecessors().next().unwrap_or(self.open.len());
         match self.open.get_mut(batch) {
             Some(predecessor) => predecessor.push(topic.as_bytes(), &first),

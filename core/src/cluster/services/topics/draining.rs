@@ -45,7 +45,8 @@ impl Draining {
     pub(super) fn sample(&mut self, now: Duration, machine: &Topics<SocketPeer>) {
         let positions = Vec::from_iter(machine.catching_up());
         if positions != self.positions || positions.iter().any(|(_, next)| next.is_none()) {
-            (self.positions, self.since) = (positions, now);
+            self.positions = positions;
+            self.since = now;
         }
     }
 

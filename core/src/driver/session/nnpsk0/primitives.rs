@@ -145,8 +145,8 @@ impl Cipher for AesGcm {
     }
 
     fn encrypt(&self, number: u64, header: &[u8], plaintext: &[u8], out: &mut [u8]) -> usize {
-        let ((aead, nonce), (body, rest)) =
-            (self.with_nonce(number), out.split_at_mut(plaintext.len()));
+        let (aead, nonce) = self.with_nonce(number);
+        let (body, rest) = out.split_at_mut(plaintext.len());
         body.copy_from_slice(plaintext);
         rest[..TAG].copy_from_slice(&aead.seal(nonce, header, body));
         body.len() + TAG
@@ -159,7 +159,8 @@ impl Cipher for AesGcm {
         sealed: &[u8],
         out: &mut [u8],
     ) -> Result<usize, Error> {
-        let ((aead, nonce), mut body) = (self.with_nonce(number), sealed.to_vec());
+        let (aead, nonce) = self.with_nonce(number);
+        let mut body = sealed.to_vec();
         let length = aead.open(nonce, header, &mut body).ok_or(Error::Decrypt)?;
         out[..length].copy_from_slice(&body[..length]);
         Ok(length)

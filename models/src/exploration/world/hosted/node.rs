@@ -189,7 +189,8 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for HostedNode<X> {
             Input::Answer(CallId(id), notice) => {
                 let mut waiting = self.calls.iter_mut().filter(|it| it.is_waiting);
                 if let Some(call) = waiting.find(|it| u64::from(it.index) == id) {
-                    (call.is_waiting, call.answer) = (false, Some(notice));
+                    call.is_waiting = false;
+                    call.answer = Some(notice);
                 }
             }
             Input::Lost(_) => {}

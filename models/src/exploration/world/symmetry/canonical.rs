@@ -163,7 +163,8 @@ impl<'a> Labelling<'a> {
         }
         let bytes = state.encoded();
         if self.labellings == 0 || bytes < self.least {
-            (self.least, self.labellings) = (bytes, 1);
+            self.least = bytes;
+            self.labellings = 1;
         } else if bytes == self.least {
             self.labellings += 1;
         }

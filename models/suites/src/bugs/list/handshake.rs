@@ -76,8 +76,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "never_retransmits_answer",
         thought: "the handshake is complete when the Challenge arrives",
         file: HANDSHAKE,
-        right: "(Some(C::session_id(&b)), Some(answer))",
-        wrong: "(Some(C::session_id(&b)), None)",
+        right: "attempt.retransmit = Some(answer);",
+        wrong: "attempt.retransmit = None;",
     },
     Bug {
         name: "handshake_never_times_out",

@@ -50,8 +50,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "attempts_only_on_a_reply",
         thought: "every announcement is answered",
         file: JOINING,
-        right: "self.is_due = true;",
-        wrong: "",
+        right: "self.is_due = true;\n        self.asked",
+        wrong: "self.asked",
     },
     Bug {
         name: "waits_for_a_silent_member",

@@ -98,12 +98,14 @@ pub(super) const BUGS: &[Bug] = &[
         right: "if pass.table == Table::Entries {
                 return self.finish(context, pass);
             }
-            (pass.table, pass.todo) = (Table::Entries, Vec::from([Range::default()]));
+            pass.table = Table::Entries;
+            pass.todo = Vec::from([Range::default()]);
         }",
         wrong: "if pass.table == Table::Seen {
                 return self.finish(context, pass);
             }
-            (pass.table, pass.todo) = (Table::Seen, Vec::from([Range::default()]));
+            pass.table = Table::Seen;
+            pass.todo = Vec::from([Range::default()]);
         } else if pass.todo == [Range::default()] {
             pass.table = Table::Entries;
         }",

@@ -61,8 +61,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "asks_in_every_ring",
         thought: "a wider ring is a new query",
         file: SEARCH,
-        right: "                (received.ring, received.periods) = (ring, 0);\n",
-        wrong: "                (received.ring, received.periods) = (ring, 0);\n                context.notify(Notice::Asked { id, text: text.clone() });\n",
+        right: "                received.ring = ring;\n",
+        wrong: "                received.ring = ring;\n                context.notify(Notice::Asked { id, text: text.clone() });\n",
     },
     Bug {
         name: "widens_when_content",

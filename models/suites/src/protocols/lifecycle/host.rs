@@ -408,7 +408,8 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
                 self.request(context, Request::Rename(self.process.name.clone()));
             }
             Step::Broadcast => {
-                (self.sent, self.recipients) = (self.sent + 1, self.list.others().collect());
+                self.sent += 1;
+                self.recipients = self.list.others().collect();
                 self.request(context, Request::Sent);
                 for &member in &self.recipients {
                     self.send(context, member, Message::Broadcast(self.sent));

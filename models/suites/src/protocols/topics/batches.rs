@@ -49,7 +49,8 @@ fn failed<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn unread<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.backlog, settings.capacity) = (1, 1);
+    settings.backlog = 1;
+    settings.capacity = 1;
     let slow = Step::Subscribe { pattern: "a".parse().expect("it is valid"), reads: false };
     let later = vec![pair(), pair(), Step::Read];
     case(settings, (vec![slow, Step::Relays(SUBSCRIBER)], later), &[IN_ORDER, ACCOUNTED])

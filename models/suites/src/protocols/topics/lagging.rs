@@ -52,7 +52,8 @@ pub(super) fn suites() -> [Suite; 7] {
 
 fn tight() -> Settings {
     let mut settings = settings();
-    (settings.window, settings.allowance) = (1, 1);
+    settings.window = 1;
+    settings.allowance = 1;
     settings
 }
 
@@ -79,7 +80,8 @@ fn dropping<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn paused<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.backlog, settings.window) = (1, 1);
+    settings.backlog = 1;
+    settings.window = 1;
     case(settings, (vec![subscribe("a")], publish_or_drop(3)), &[IN_ORDER, ACCOUNTED, UNHELD])
 }
 

@@ -88,7 +88,10 @@ fn paused<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn dropping<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.window, settings.allowance, settings.backlog, settings.capacity) = (1, 1, 1, 1);
+    settings.window = 1;
+    settings.allowance = 1;
+    settings.backlog = 1;
+    settings.capacity = 1;
     let later = [vec![pair(["a", "b"], Overflow::Drop); 3], vec![Step::Read]].concat();
     case(settings, (vec![unread("*")], later), &[IN_ORDER, ACCOUNTED])
 }

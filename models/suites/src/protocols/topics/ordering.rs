@@ -40,7 +40,8 @@ fn divided<X: Protocol<ModelPeer>>() -> World<X> {
 /// messages for the slow reader.
 fn paused<X: Protocol<ModelPeer>>() -> World<X> {
     let mut settings = settings();
-    (settings.backlog, settings.allowance) = (200, 1);
+    settings.backlog = 200;
+    settings.allowance = 1;
     let mut case = two_subscribers(settings, publish(["a", "b"]), &[ACROSS_TOPICS]);
     case.setting.first_requests = vec![
         (SUBSCRIBER, Step::Subscribe { pattern: "a".parse().expect("it is valid"), reads: false }),

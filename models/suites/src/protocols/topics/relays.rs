@@ -43,7 +43,8 @@ pub(super) fn suites() -> [Suite; 5] {
 /// as heavy traffic, which the publisher sends through a relay.
 fn case<X: Protocol<ModelPeer>>(later: Vec<Step>, claims: &[&str]) -> World<X> {
     let mut settings = settings();
-    (settings.fanout, settings.window) = (1, 1024);
+    settings.fanout = 1;
+    settings.window = 1024;
     two_subscribers(settings, later, claims)
 }
 

@@ -129,7 +129,8 @@ impl User {
         let index = self.published.len();
         self.published.push((topic.clone(), false));
         self.while_down.extend(self.is_down.then_some(index));
-        (self.offered, self.has_flushed) = (self.offered + 1, false);
+        self.offered += 1;
+        self.has_flushed = false;
         vec![index as u8].into()
     }
 

@@ -35,9 +35,11 @@ pub(super) fn is_header(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
-    let (mut parser, mut columns) = (None, None);
+    let mut parser = None;
+    let mut columns = None;
     while let Some(Line { text: line, number }) = text.line()? {
-        let (line, position) = (line.trim_start_matches('\u{feff}'), Position::Line(number));
+        let line = line.trim_start_matches('\u{feff}');
+        let position = Position::Line(number);
         if line.trim().is_empty() {
             continue;
         }
@@ -87,9 +89,12 @@ fn parser_for(first: &str) -> Reader {
 
 /// Parses the row that begins with the line `first`, reading further lines while a quote is open.
 fn row(parser: &mut Reader, first: &str, text: &mut Text<'_>) -> Result<Vec<String>> {
-    let (mut source, mut fields) = (first.to_owned(), Vec::new());
+    let mut source = first.to_owned();
+    let mut fields = Vec::new();
     // `start` is the offset of the current field in `source`, and `at` is the parser's position.
-    let (mut field, mut start, mut at) = (Vec::new(), 0, 0);
+    let mut field = Vec::new();
+    let mut start = 0;
+    let mut at = 0;
     let mut output = [0; 1024];
     loop {
         if at == source.len() && source.ends_with(['\n', '\r']) {
@@ -134,7 +139,8 @@ impl Columns {
     }
 
     fn entry(self, mut row: Vec<String>, position: Position, into: &mut Entries) -> Result<Entry> {
-        let (found, expected) = (row.len(), self.named.unwrap_or(2));
+        let found = row.len();
+        let expected = self.named.unwrap_or(2);
         if found <= self.key.max(self.value) || row.iter().skip(expected).any(|it| !it.is_empty()) {
             bail!(
                 "the row has {}, not {expected}; quote a value that has a delimiter, or name the columns \

@@ -93,7 +93,8 @@ impl<'de> Visitor<'de> for Response<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<bool, A::Error> {
-        let (mut pairs, mut has_more) = (Some(self.0), false);
+        let mut pairs = Some(self.0);
+        let mut has_more = false;
         while let Some(field) = object.next_key()? {
             match field {
                 Field::Kvs => {

@@ -81,7 +81,8 @@ impl<'a> Text<'a> {
     /// Reads the next line, up to and including `\n`, `\r\n` or `\r`. Returns `None` at the end of
     /// the input.
     pub(super) fn line(&mut self) -> Result<Option<Line>> {
-        let (mut text, number) = (String::new(), self.lines + 1);
+        let mut text = String::new();
+        let number = self.lines + 1;
         while !text.ends_with(['\n', '\r']) && self.has_more()? {
             let rest = self.peek();
             let end = |at: usize| at + if rest[at..].starts_with("\r\n") { 2 } else { 1 };
@@ -134,7 +135,8 @@ impl<'a> Text<'a> {
         }
         self.undecoded.drain(..length);
         self.endings += endings(&chunk);
-        (self.chunk, self.at) = (chunk, 0);
+        self.chunk = chunk;
+        self.at = 0;
         Ok(())
     }
 

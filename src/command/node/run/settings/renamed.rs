@@ -17,7 +17,8 @@ macro_rules! renamed {
         /// precedence, sets either name.
         pub(super) fn remove_overridden(settings: &mut Flags, higher: &Flags) {
             $(if higher.$earlier.is_some() || higher.$current.is_some() {
-                (settings.$earlier, settings.$current) = (None, None);
+                settings.$earlier = None;
+                settings.$current = None;
             })+
         }
 

@@ -37,7 +37,8 @@ pub(super) fn present() -> Vec<String> {
 
 /// The names of the `RUMORMILL_` variables that are set, but have no meaning to this program.
 pub(super) fn ignored() -> Vec<String> {
-    let (present, names) = (present(), env::vars_os().flat_map(|(name, _)| name.into_string()));
+    let present = present();
+    let names = env::vars_os().flat_map(|(name, _)| name.into_string());
     let is_ignored = |name: &String| !present.contains(name) && !has_another_meaning(name);
     names.filter(|name| name.starts_with("RUMORMILL_")).filter(is_ignored).collect()
 }

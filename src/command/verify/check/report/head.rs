@@ -67,10 +67,8 @@ fn totals(sections: &[Section], took: f64) -> Markup {
     let (caught, bugs) = distinct_bugs(&reports);
     let opinions = || reports.iter().flat_map(|report| &report.second_opinions);
     let sum = |of: fn(&Report) -> u64| reports.iter().map(|report| of(report)).sum::<u64>();
-    let (holding, agreeing) = (
-        properties().filter(|property| property.is_as_claimed()).count(),
-        opinions().filter(|opinion| opinion.agrees).count(),
-    );
+    let holding = properties().filter(|property| property.is_as_claimed()).count();
+    let agreeing = opinions().filter(|opinion| opinion.agrees).count();
     let suites = reports.iter().filter(|report| report.holds()).count();
     html! {
         dl.totals {
