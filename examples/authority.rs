@@ -109,7 +109,7 @@ fn revoke(
     let wanted =
         DeliveryRequirement { share: 0.9, doubt: RISK / 10.0, within: Duration::from_secs(10) };
     let goal = wanted.in_ticks(TICK)?;
-    let request = Request::send(1, Bytes::from(payload), reach::Among::Members, goal);
+    let request = Request::send(1, Bytes::from(payload), reach::RecipientSet::Members, goal);
     assert!(simulation.request(0, request, members), "the first member runs");
     simulation.run_periods(11, members);
     members.outcome.take().ok_or_else(|| "each message has an outcome".into())

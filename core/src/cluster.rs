@@ -2,7 +2,7 @@
 //!
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
 //! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`], [`gauges`] and [`placement`], over
-//! the same sessions as a [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and
+//! the same sessions as a [`Driver`](crate::driver::Driver). A [`Config`] configures it, and
 //! it reports flat [`Event`]s. It can [host](hosting) protocols of the application, too.
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without

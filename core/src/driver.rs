@@ -1,4 +1,8 @@
-//! The sans-IO driver: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
+//! The low-level, sans-IO driver of a single protocol.
+//!
+//! Applications use the complete node, [`Endpoint`](crate::cluster::Endpoint), which can also host
+//! protocols. Only a protocol that manages its own view needs a [`Driver`]. Datagrams, requests and
+//! the time go in; datagrams, a deadline and notices come out.
 //!
 //! A *notice* is a protocol's output to the application. A *frame* is an encoded message with its
 //! header.
@@ -31,7 +35,7 @@ pub use config::{DriverConfig, DriverError, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Re
 pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
 pub(crate) use datagrams::Datagrams;
 pub use datagrams::Dropped;
-pub use gate::{Gate, Refused};
+pub use gate::{FrameFilter, Refused};
 pub(crate) use host::{Host, MAX_TIMERS, Recordable};
 pub use mismatch::Mismatch;
 pub use rotation::Keys;
@@ -39,6 +43,10 @@ pub use rotation::Keys;
 pub use rotation::frame::rewrite_key_frame;
 pub(crate) use transmit::full_batch;
 pub use transmit::{SendFailure, Transmit};
+
+// The former name, kept for compatibility.
+#[doc(hidden)]
+pub use FrameFilter as Gate;
 
 /// Runs any [`Protocol`] without I/O: framing, timers, the handshake, encryption, counters and recording.
 ///

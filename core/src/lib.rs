@@ -77,7 +77,7 @@ extern crate alloc;
 pub mod analysis;
 pub mod cluster;
 mod contract;
-mod driver;
+pub mod driver;
 pub mod keys;
 pub mod protocols;
 pub mod reach;
@@ -105,21 +105,11 @@ pub use contract::randomness::{
 };
 pub use contract::stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
 pub use util::set::{SET, as_set};
-pub use util::{places, seen};
+pub use util::{peer_index, seen};
 
-/// The low-level driver of one protocol. The complete sans-IO node is [`cluster::Endpoint`].
-///
-/// [`Driver`](endpoint::Driver) has framing, timers, sessions and counters for any [`Protocol`];
-/// the caller provides the socket and the clock.
-pub mod endpoint {
-    #[cfg(any(fuzzing, test))]
-    pub use crate::driver::rewrite_key_frame;
-    pub use crate::driver::{
-        Counters, Driver, DriverConfig, DriverError, Dropped, Gate, Incoming, Keys, Loss,
-        MAX_DATAGRAM, MIN_DATAGRAM, Mismatch, Outgoing, Recording, Refusals, Refused, SendFailure,
-        SendFailures, Transmit, Work, session,
-    };
-}
+// Former names, kept for compatibility.
+#[doc(hidden)]
+pub use self::{driver as endpoint, peer_index as places};
 
 /// What the project's other crates need. These are not part of the public API, and change in any release.
 #[doc(hidden)]

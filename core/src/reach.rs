@@ -179,6 +179,28 @@ pub struct Reach<P> {
     pub silent: Vec<P>,
 }
 
+impl<P> Reach<P> {
+    /// How many recipients have the message, at least. If only a sample was asked, this is an
+    /// estimate with an [error probability](Self::error_probability).
+    #[must_use]
+    pub fn acknowledged(&self) -> u32 {
+        self.have
+    }
+
+    /// The number of recipients when the message was sent, including members that had crashed.
+    #[must_use]
+    pub fn recipients(&self) -> u32 {
+        self.of
+    }
+
+    /// The probability that [`acknowledged`](Self::acknowledged) is an overestimate. It is 0 unless
+    /// that number was estimated from a sample.
+    #[must_use]
+    pub fn error_probability(&self) -> f64 {
+        self.doubt.into()
+    }
+}
+
 impl<P: PartialEq> Reach<P> {
     /// The share of the recipients that has the message, from 0 to 1.
     #[must_use]
@@ -324,6 +346,14 @@ mod tests {
         let open = || Outcome::Open(reach(3, 0));
         assert_eq!(met(1000).then(|_| open()), open());
         assert_eq!(open().then(|_| unreachable!("the first step is not met")), open());
+    }
+
+    #[test]
+    fn a_reach_gives_its_error_probability_as_a_fraction() {
+        let reach = reach(9, 1000);
+        assert_eq!(reach.acknowledged(), 9);
+        assert_eq!(reach.recipients(), 10);
+        assert_eq!(reach.error_probability(), 0.001);
     }
 
     #[test]

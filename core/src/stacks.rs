@@ -3,20 +3,23 @@
 //! - [`standard`] is the stack that [`Endpoint`](crate::cluster::Endpoint), `Cluster` and the agent
 //!   (`rumormill run`) use. It consists of search, [`delivery`] (reliable broadcast and
 //!   confirmation) and a membership [`provider`].
-//! - [`crowd`] provides membership for very large clusters, in which each node knows only a random
-//!   sample of the nodes. It is built from [`overlay`] (CYCLON) and [`census`] (the size
-//!   estimator).
+//! - [`partial_view`] provides membership for very large clusters, in which each node knows only a
+//!   random sample of the nodes. It is built from [`overlay`] (CYCLON) and [`size_estimator`].
 //! - [`neighbors`] replaces failed neighbours with peers that random walks find (Algorithms 4 and 6
 //!   of Eugster et al., 2007).
 
 #[doc(hidden)]
 pub mod broadcast;
-pub mod census;
-pub mod crowd;
 pub mod delivery;
 #[doc(hidden)]
 pub mod member;
 pub mod neighbors;
 pub mod overlay;
+pub mod partial_view;
 pub mod provider;
+pub mod size_estimator;
 pub mod standard;
+
+// Former names, kept for compatibility.
+#[doc(hidden)]
+pub use self::{partial_view as crowd, size_estimator as census};

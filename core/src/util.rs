@@ -3,6 +3,6 @@
 pub(crate) mod budget;
 pub(crate) mod id;
 pub(crate) mod index;
-pub mod places;
+pub mod peer_index;
 pub mod seen;
 pub(crate) mod set;

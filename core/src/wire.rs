@@ -25,7 +25,7 @@
 //! Every length is compared with the limit of its field and with the rest of the datagram before
 //! anything is allocated. A frame has no checksum or authentication of its own: the label only
 //! separates clusters that share a network by accident. With a key, a
-//! [session](crate::endpoint::session) encrypts and authenticates each frame.
+//! [session](crate::driver::session) encrypts and authenticates each frame.
 
 use alloc::vec::Vec;
 

@@ -6,7 +6,7 @@ use libfuzzer_sys::fuzz_target;
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::{gauges, map, queries, topics};
-use rumormill_core::stacks::{broadcast, census, member, overlay, standard};
+use rumormill_core::stacks::{broadcast, member, overlay, size_estimator, standard};
 use rumormill_core::unstable::{handover, path};
 use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
 
@@ -27,7 +27,7 @@ fuzz_target!(|rest: &[u8]| {
     check::<member::Message<SocketPeer>>(&datagram);
     check::<broadcast::Message<SocketPeer>>(&datagram);
     check::<overlay::Message<SocketPeer>>(&datagram);
-    check::<census::Message<SocketPeer>>(&datagram);
+    check::<size_estimator::Message<SocketPeer>>(&datagram);
     check::<map::Message<SocketPeer>>(&datagram);
     check::<topics::Message>(&datagram);
     check::<queries::Message>(&datagram);

@@ -2,7 +2,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::endpoint::rewrite_key_frame as rewrite;
+use rumormill_core::driver::rewrite_key_frame as rewrite;
 use rumormill_core::wire::VERSION;
 
 fuzz_target!(|rest: &[u8]| {

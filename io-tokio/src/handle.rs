@@ -13,8 +13,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use rumormill_core::endpoint::session::KeyState;
-use rumormill_core::endpoint::{Counters, Keys};
+use rumormill_core::driver::session::KeyState;
+use rumormill_core::driver::{Counters, Keys};
 use rumormill_core::keys::KeyRefused;
 use rumormill_core::protocols::key_rotation::{Survey, Task};
 use rumormill_core::{Node, Protocol, SocketPeer};

@@ -29,12 +29,12 @@
 //! Give your [`Protocol`](rumormill_core::Protocol) to [`ClusterBuilder::protocol`](cluster::ClusterBuilder::protocol). The
 //! node then provides its neighbours, encryption and retransmission; [`cluster::hosting`] has an example.
 //!
-//! Only a protocol that manages its own view, such as a membership protocol, needs the low-level driver: [`spawn`], with
-//! its [`Config`] and [`Handle`].
+//! Only a protocol that manages its own view, such as a membership protocol, needs the low-level [`driver`].
 #![forbid(unsafe_code)]
 
 pub mod catalogue;
 pub mod cluster;
+pub mod driver;
 mod handle;
 mod latch;
 mod log;
@@ -46,21 +46,29 @@ mod system;
 mod text;
 
 pub use cluster::Cluster;
-pub use handle::{
-    Aborted, Bound, Config, ConfirmDelivery, Finished, Handle, KeysError, Notices, RequestError,
-    SendError, Stopped, rotation, spawn,
-};
-#[doc(hidden)]
-pub use handle::{ConfirmDelivery as Proving, sealing};
-pub use log::warn_of_missing_key;
 pub use net::bind::SpawnError;
-pub use rumormill_core::endpoint::{
-    Counters, Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording, Refusals,
-    Refused, SendFailures, Work,
-};
 pub use sent::Sent;
 pub use storage::keys::{
-    Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
+    Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret,
 };
 pub use system::epoch_now;
-pub use text::{NotText, decode_text};
+
+// Helpers of the command `rumormill`.
+#[doc(hidden)]
+pub use self::{
+    log::warn_of_missing_key,
+    storage::keys::check_secrecy,
+    text::{NotText, decode_text},
+};
+
+// The former paths of the low-level driver, kept for compatibility.
+#[doc(hidden)]
+pub use handle::{
+    Aborted, Bound, Config, ConfirmDelivery, ConfirmDelivery as Proving, Finished, Handle,
+    KeysError, Notices, RequestError, SendError, Stopped, rotation, sealing, spawn,
+};
+#[doc(hidden)]
+pub use rumormill_core::driver::{
+    Counters, FrameFilter as Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording,
+    Refusals, Refused, SendFailures, Work,
+};

@@ -7,13 +7,13 @@
 
 pub mod diagram;
 pub mod draws;
+pub mod erased;
 pub mod exact;
 pub mod explore;
 pub(crate) mod graph;
 pub(crate) mod intern;
 pub(crate) mod lists;
 pub(crate) mod peer;
-pub mod posed;
 pub(crate) mod progress;
 pub(crate) mod property;
 pub mod random;

@@ -10,7 +10,7 @@
 //! - [`explore`] visits every reachable state of a world, and checks safety and liveness.
 //! - [`stateright`] cross-checks the same world with an independent model checker.
 //! - [`random`] checks the same properties in random runs of larger worlds, and shrinks failures.
-//! - [`story`] prints counterexamples and witnesses, and saves them as traces.
+//! - An [`Execution`](world::Execution) prints a counterexample or witness, and saves it as a trace.
 //! - [`exact`] computes probabilities and expected values.
 //! - [`simulate`] runs large clusters, and [`experiments`] summarise many such runs.
 //! - `stress`, with the feature of that name, runs real nodes on a simulated, faulty network.
@@ -35,18 +35,19 @@ use exploration::{graph, intern, lists, peer, progress, property, renaming};
 
 pub use check::ClusterCheck;
 pub use cluster_property::{ClusterProperty, ClusterState};
-pub use exploration::{diagram, draws, exact, explore, posed, random, space, stateright, world};
+pub use exploration::{diagram, draws, erased, exact, explore, random, space, stateright, world};
 pub use peer::ModelPeer;
 pub use renaming::sorted;
 pub use simulation::{plot, simulate};
 
-/// Counterexamples and witnesses, as numbered lines and as replayable traces.
-pub mod story {
-    pub use crate::world::{Execution, ExecutionError, tell};
+// The former name, kept for compatibility.
+#[doc(hidden)]
+pub use erased as posed;
 
-    // The former names of renamed types, kept for compatibility.
-    #[doc(hidden)]
-    pub use crate::world::{Story, Untold};
+/// Former paths of items of [`world`], kept for compatibility.
+#[doc(hidden)]
+pub mod story {
+    pub use crate::world::{Execution, ExecutionError, Story, Untold, tell};
 }
 
 /// An exact probability. Print it with `{}`: `2/3`.

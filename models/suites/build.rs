@@ -196,7 +196,7 @@ const LAYERS: [(&str, &str); 7] = [
     ("protocols", "periodic_gossip::{self,"),
     ("protocols", "membership"),
     ("protocols", "reach::{self,"),
-    ("stacks", "crowd"),
+    ("stacks", "partial_view"),
     ("stacks", "delivery"),
     ("stacks", "provider"),
 ];

@@ -13,11 +13,11 @@ use rumormill::protocols::rendezvous::Rendezvous;
 use rumormill::protocols::search::{self, MAX_QUERY, Search};
 use rumormill::protocols::{reach, streams};
 use rumormill::reach::Millionths;
-use rumormill::stacks::census::{self, Census};
-use rumormill::stacks::crowd::Crowd;
 use rumormill::stacks::delivery::Delivery;
 use rumormill::stacks::overlay::{self, Overlay};
+use rumormill::stacks::partial_view::Crowd;
 use rumormill::stacks::provider::Provider;
+use rumormill::stacks::size_estimator::{self, Census};
 use rumormill::stacks::standard::{Notice, Request, Standard};
 use rumormill::wire::Label;
 use rumormill::{Epoch, Neighborhood, Node, SocketPeer, Ticks};
@@ -146,7 +146,7 @@ fn member(contacts: Vec<SocketPeer>) -> Machine {
     let crowd = Crowd::new(
         NODES as u32,
         Overlay::new(overlay::Settings::keeping(VIEW, PERIOD), contacts.clone()),
-        Census::new(census::Settings::every(PERIOD, NODES as u32), 0),
+        Census::new(size_estimator::Settings::every(PERIOD, NODES as u32), 0),
         Rendezvous::new(PERIOD, contacts),
     );
     let search = Search::new(search::Settings::over(VIEW, PERIOD));

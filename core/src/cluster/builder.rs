@@ -125,8 +125,14 @@ impl EndpointBuilder {
     /// Lets the node replace `former`, which has stopped because its address is gone. The new node
     /// uses the members of `former` as further seeds, announces that `former` has left, and does
     /// not deliver the same messages again.
-    pub fn succeed(self, former: &Endpoint) -> Self {
+    pub fn successor_of(self, former: &Endpoint) -> Self {
         Self { predecessor: Some(former.to_predecessor()), ..self }
+    }
+
+    /// The former name of [`successor_of`](Self::successor_of).
+    #[doc(hidden)]
+    pub fn succeed(self, former: &Endpoint) -> Self {
+        self.successor_of(former)
     }
 
     /// [Hosts](super::hosting) a protocol, with `protocol` as its initial state. Its neighbours are

@@ -179,7 +179,7 @@ pub struct Config {
     /// on a UDP socket under Linux, and off otherwise.
     ///
     /// If you turn this on for an [`Endpoint`](super::Endpoint), receive into a buffer of at least
-    /// 9,000 bytes, and obey [`Transmit::dont_fragment`](crate::endpoint::Transmit::dont_fragment).
+    /// 9,000 bytes, and obey [`Transmit::dont_fragment`](crate::driver::Transmit::dont_fragment).
     ///
     /// The setting has no effect with a `memory_limit`, in an overlay, or if `max_datagram` is below
     /// its default.

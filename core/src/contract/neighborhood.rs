@@ -11,7 +11,7 @@ use hashbrown::HashSet;
 use serde::{Deserialize, Serialize};
 
 use self::storage::{List, ring};
-use crate::places::PeerIndex;
+use crate::peer_index::PeerIndex;
 use crate::{Change, MAX_CHANGES, Peer, as_set};
 
 /// The maximum number of failed peers that a view remembers. If the view's capacity is smaller, the

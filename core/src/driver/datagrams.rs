@@ -22,7 +22,8 @@ use super::session::exchange::AGEING;
 use super::session::{Arrival, Encryption, OpenError, Opened, Sessions};
 use super::transmit::Transmits;
 use super::{
-    Counters, DriverConfig, DriverError, Gate, Mismatch, Refused, SendFailure, Transmit, Work,
+    Counters, DriverConfig, DriverError, FrameFilter, Mismatch, Refused, SendFailure, Transmit,
+    Work,
 };
 use crate::keys::KeyRing;
 use crate::protocols::key_rotation;
@@ -61,7 +62,7 @@ pub(crate) struct Datagrams {
     /// When the age of the sessions is next incremented. `None` if no session has a limited
     /// lifetime.
     ageing_deadline: Option<Duration>,
-    gate: Gate,
+    gate: FrameFilter,
     /// The size limit for a frame that carries a path's packet. It exceeds `max_datagram` only if
     /// path MTU discovery is on.
     pub(crate) max_packet: usize,
@@ -84,7 +85,7 @@ impl Datagrams {
         let DriverConfig { label, max_datagram, .. } = config;
         let epoch = me.epoch();
         config.validate(epoch)?;
-        let gate = Gate { label: *label, epoch, max_datagram: *max_datagram };
+        let gate = FrameFilter { label: *label, epoch, max_datagram: *max_datagram };
         Ok(Self {
             me,
             sessions: Sessions::from_config(config, gate, secret)?,
@@ -336,7 +337,8 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        let (from, message) = self.admit(now, Gate { max_datagram, ..self.gate }, source, frame)?;
+        let (from, message) =
+            self.admit(now, FrameFilter { max_datagram, ..self.gate }, source, frame)?;
         if self.sessions.credit(from, frame) {
             self.outbound.send_waiting(&mut self.sessions, from);
         }
@@ -386,7 +388,7 @@ impl Datagrams {
     fn admit<M: Wire>(
         &mut self,
         now: Duration,
-        gate: Gate,
+        gate: FrameFilter,
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {

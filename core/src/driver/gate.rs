@@ -9,7 +9,7 @@ use crate::{Epoch, SocketPeer};
 
 /// Validates and decodes incoming frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Gate {
+pub struct FrameFilter {
     /// The name of the node's cluster.
     pub label: Label,
     /// The node's epoch, which distinguishes this process from earlier and later processes at the
@@ -22,7 +22,7 @@ pub struct Gate {
 /// Why a datagram is not passed on to the state machine.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum Refused {
-    /// The datagram is larger than [`Gate::max_datagram`].
+    /// The datagram is larger than [`FrameFilter::max_datagram`].
     #[error("it is larger than {limit} bytes")]
     Oversized {
         /// The limit in bytes.
@@ -42,7 +42,7 @@ pub enum Refused {
     },
 }
 
-impl Gate {
+impl FrameFilter {
     /// Decodes a datagram that came from `source` into its sender and its message. Payloads of the message
     /// share the datagram's buffer.
     ///

@@ -47,7 +47,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::{DriverConfig, Gate, Mismatch};
+use super::{DriverConfig, FrameFilter, Mismatch};
 use crate::keys::KeyRing;
 use crate::util::budget;
 use crate::wire::{self, Label};
@@ -134,7 +134,7 @@ impl Sessions {
 
     pub(super) fn from_config(
         config: &DriverConfig,
-        gate: Gate,
+        gate: FrameFilter,
         secret: &[u8; 32],
     ) -> Result<Self, EncryptionUnavailable> {
         let mut sessions = Self::new(config.keys.as_ref(), config.label, secret)?;

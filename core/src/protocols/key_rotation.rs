@@ -24,7 +24,7 @@
 //! coordinate at once, provided that they advance to the same key.
 //!
 //! The protocol knows keys only by their [`KeyId`], so its state, messages and notices hold no
-//! secret. Its host, the [`Driver`](crate::endpoint::Driver), has three duties:
+//! secret. Its host, the [`Driver`](crate::driver::Driver), has three duties:
 //! - It attaches the secret key to [`Change::Install`] and [`Reply::Key`].
 //! - It fills in [`MemberKeys::outdated`], the number of sessions that still use an old key.
 //! - It sends the messages only within encrypted sessions.

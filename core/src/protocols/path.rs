@@ -48,7 +48,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::endpoint::MAX_DATAGRAM;
+use crate::driver::MAX_DATAGRAM;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 mod fragment;

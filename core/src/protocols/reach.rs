@@ -61,7 +61,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::analysis::reach::{Question, most_shown, question};
-use crate::places::Positions;
+use crate::peer_index::Positions;
 use crate::reach::{Goal, Millionths, Reach};
 use crate::{Change, Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
@@ -71,7 +71,13 @@ pub mod settings;
 
 use crate::protocols::reach::poll::{Followed, Poll};
 pub use crate::protocols::reach::progress::Progress;
-pub use crate::protocols::reach::settings::{Among, Message, Notice, Refusal, Request, Settings};
+pub use crate::protocols::reach::settings::{
+    Message, Notice, RecipientSet, Refusal, Request, Settings,
+};
+
+// Former names, kept for compatibility.
+#[doc(hidden)]
+pub use self::{Confirmer as Prover, RecipientSet as Among};
 
 /// The largest share that can be confirmed by sampling a partial view.
 ///
@@ -88,7 +94,7 @@ const FALLBACK_ERROR_PROBABILITY: Millionths = Millionths(1000);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[doc(alias("confirmation", "acknowledgement"))]
-pub struct Prover<P: Peer> {
+pub struct Confirmer<P: Peer> {
     settings: Settings,
     /// The token that acknowledgements to this node must echo.
     key: u64,
@@ -139,7 +145,7 @@ pub struct Origin<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Tick;
 
-impl<P: Peer> Prover<P> {
+impl<P: Peer> Confirmer<P> {
     /// Creates the protocol with no tracked messages.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
@@ -194,7 +200,7 @@ impl<P: Peer> Prover<P> {
         context: &mut Context<'_, P, Self>,
         ticket: u64,
         payload: Bytes,
-        (recipients, goal): (Among<P>, Goal),
+        (recipients, goal): (RecipientSet<P>, Goal),
     ) {
         let drawn = if self.has_room() {
             self.draw(context, ticket, recipients, &goal)
@@ -215,16 +221,16 @@ impl<P: Peer> Prover<P> {
         &self,
         context: &mut Context<'_, P, Self>,
         ticket: u64,
-        recipients: Among<P>,
+        recipients: RecipientSet<P>,
         goal: &Goal,
     ) -> Result<(Poll<P>, Followed<P>), Refusal> {
         let me = context.me();
         let view = context.neighborhood().peers();
-        let of_view = recipients == Among::Members;
+        let of_view = recipients == RecipientSet::Members;
         let (size, members) = match recipients {
-            Among::Members => (view.len() as u32 + 1, view.to_vec()),
-            Among::Sample(size) => (size.max(view.len() as u32 + 1), view.to_vec()),
-            Among::These(mut list) => {
+            RecipientSet::Members => (view.len() as u32 + 1, view.to_vec()),
+            RecipientSet::Sample(size) => (size.max(view.len() as u32 + 1), view.to_vec()),
+            RecipientSet::These(mut list) => {
                 let mut listed = BTreeSet::new();
                 list.retain(|peer| listed.insert(*peer));
                 let size = list.len() as u32;
@@ -410,7 +416,7 @@ impl<P: Peer> Prover<P> {
 
 /// A uniform random subset. Taking the whole list consumes no randomness.
 fn subset<P: Peer>(
-    context: &mut Context<'_, P, Prover<P>>,
+    context: &mut Context<'_, P, Confirmer<P>>,
     mut list: Vec<P>,
     size: usize,
 ) -> Vec<P> {
@@ -424,7 +430,7 @@ fn subset<P: Peer>(
     list
 }
 
-impl<P: Peer> Protocol<P> for Prover<P> {
+impl<P: Peer> Protocol<P> for Confirmer<P> {
     type Message = Message;
     type Timer = Tick;
     type Request = Request<P>;

@@ -8,7 +8,7 @@
 //!                  application
 //!    broadcast │  ▲ delivered,   send │  ▲ sent, has, ended,
 //!              ▼  │ missed            ▼  │ refused
-//!      streams: Streams ─── has ───▶ reach: Prover
+//!      streams: Streams ─── has ───▶ reach: Confirmer
 //!              ▲                         │
 //!              └─────── broadcast ───────┘
 //! ```
@@ -20,7 +20,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::reach::{self, Among, Prover};
+use crate::protocols::reach::{self, Confirmer, RecipientSet};
 use crate::protocols::streams::{self, Streams};
 use crate::reach::Goal;
 use crate::{Peer, Route, stack};
@@ -29,7 +29,7 @@ stack! {
     /// Reliable broadcast, with delivery confirmation on top.
     pub struct Delivery<P> notifies Notice<P> {
         streams: Streams(Streams<P>) => route_streams,
-        reach: Reach(Prover<P>) => route_reach,
+        reach: Reach(Confirmer<P>) => route_reach,
     }
 }
 
@@ -47,7 +47,7 @@ impl<P: Peer> Delivery<P> {
     /// A node that has received nothing.
     #[must_use]
     pub fn new(streams: streams::Settings, reach: reach::Settings) -> Self {
-        Self { streams: Streams::new(streams).reporting(), reach: Prover::new(reach) }
+        Self { streams: Streams::new(streams).reporting(), reach: Confirmer::new(reach) }
     }
 }
 
@@ -62,7 +62,7 @@ impl<P: Peer> Request<P> {
     /// met or times out. `ticket` is an identifier of the caller's choice, which each notice about
     /// the message repeats.
     #[must_use]
-    pub fn send(ticket: u64, payload: Bytes, recipients: Among<P>, goal: Goal) -> Self {
+    pub fn send(ticket: u64, payload: Bytes, recipients: RecipientSet<P>, goal: Goal) -> Self {
         Self::Reach(reach::Request::Send { ticket, payload, among: recipients, goal })
     }
 }

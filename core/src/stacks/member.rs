@@ -39,8 +39,8 @@ use crate::protocols::search::{self, Mode, Search};
 use crate::protocols::{averaging, system_size};
 use crate::rumor::Id;
 use crate::stacks::broadcast::{self, Broadcast};
-use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::overlay::{self, Overlay};
+use crate::stacks::size_estimator::{self, SizeEstimator};
 use crate::{Peer, Route, rumor, stack};
 
 stack! {
@@ -65,7 +65,7 @@ pub enum Notice<P: Peer> {
     /// Searches of this node and of others.
     Search(search::Notice<P>),
     /// The size of the cluster, and averages.
-    Census(census::Notice<P>),
+    Census(size_estimator::Notice<P>),
 }
 
 /// The tag of the random walks that the size estimator starts. A walk's result repeats its tag,
@@ -119,7 +119,7 @@ impl<P: Peer> Request<P> {
     /// and the maximum of all nodes' inputs.
     #[must_use]
     pub fn supply(value: i64) -> Self {
-        Self::Census(census::Request::Averaging(averaging::Request(value)))
+        Self::Census(size_estimator::Request::Averaging(averaging::Request(value)))
     }
 
     /// Starts a one-off estimate of the cluster size by Sample & Collide. The continuous estimate
@@ -156,13 +156,13 @@ fn route_search<P: Peer>(notice: search::Notice<P>) -> Route<Request<P>, Notice<
     Route::Application(Notice::Search(notice))
 }
 
-fn route_estimator<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
+fn route_estimator<P: Peer>(notice: size_estimator::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
-        census::Notice::Size(system_size::Notice::AtMost(size)) => {
+        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) => {
             let size = renyi_erdos::Request::Size(size);
             Route::Layer(Request::Broadcast(broadcast::Request::Forward(size)))
         }
-        census::Notice::Sampling(sample_and_collide::Notice::Wanted) => {
+        size_estimator::Notice::Sampling(sample_and_collide::Notice::Wanted) => {
             Route::Layer(Request::Overlay(overlay::Request::random_node(SAMPLE)))
         }
         other => Route::Application(Notice::Census(other)),
@@ -170,5 +170,5 @@ fn route_estimator<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Noti
 }
 
 fn sampled<P: Peer>(request: Sample<P>) -> Request<P> {
-    Request::Census(census::Request::Sampling(request))
+    Request::Census(size_estimator::Request::Sampling(request))
 }

@@ -5,7 +5,7 @@
 //! | provider | the neighbourhood | for |
 //! |---|---|---|
 //! | [`Provider::List`] | all members ([`membership`]) | up to a few thousand nodes |
-//! | [`Provider::Overlay`] | a random sample ([`crowd`]) | larger clusters |
+//! | [`Provider::Overlay`] | a random sample ([`partial_view`]) | larger clusters |
 //! | [`Provider::Guest`] | a copy of the list ([`guest`]) | a client, which does not join |
 //!
 //! The layers above work with any provider, and learn the cluster size from [`Notice::Size`]. All
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::membership::guest::{self, Guest};
 use crate::protocols::membership::{self, Membership};
 use crate::reach::Uncertainty;
-use crate::stacks::crowd::{self, PartialView};
+use crate::stacks::partial_view::{self, PartialView};
 use crate::wire::{Malformed, Reader, Wire, Writer};
 use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Ticks, Wiring};
 
@@ -44,7 +44,7 @@ pub enum Message<P: Peer> {
     /// A message of the member list.
     List(membership::Message<P>),
     /// A message of the overlay.
-    Overlay(crowd::Message<P>),
+    Overlay(partial_view::Message<P>),
     /// Tells the receiver that its message was ignored, because the sender runs another provider.
     OtherProvider,
 }
@@ -56,7 +56,7 @@ pub enum Timer<P: Peer> {
     /// A timer of the member list.
     List(membership::Timer),
     /// A timer of the overlay.
-    Overlay(crowd::Timer<P>),
+    Overlay(partial_view::Timer<P>),
     /// A timer of a client.
     Guest(guest::Period),
 }
@@ -68,7 +68,7 @@ pub enum Request<P: Peer> {
     /// A request to the member list.
     List(membership::Request<P>),
     /// A request to the overlay.
-    Overlay(crowd::Request<P>),
+    Overlay(partial_view::Request<P>),
     /// Leaves the cluster, and announces it. Stop the node afterwards.
     Leave,
     /// Replaces the seeds.
@@ -84,7 +84,7 @@ pub enum Notice<P: Peer> {
     /// Membership updates.
     List(membership::Notice<P>),
     /// A notice of the overlay.
-    Overlay(crowd::Notice<P>),
+    Overlay(partial_view::Notice<P>),
     /// This peer runs another provider, so the two nodes ignore each other.
     OtherProvider(P),
 }
@@ -134,7 +134,7 @@ fn overlay<P: Peer>(
     act: impl FnOnce(&mut Context<'_, P, PartialView<P>>),
 ) {
     let route = |notice| match notice {
-        crowd::Notice::AtMost(size) => Route::Application(Notice::Size(size)),
+        partial_view::Notice::AtMost(size) => Route::Application(Notice::Size(size)),
         other => Route::Application(Notice::Overlay(other)),
     };
     let wiring = Wiring { message: Message::Overlay, timer: Timer::Overlay, route };
@@ -234,13 +234,15 @@ impl<P: Peer> Protocol<P> for Provider<P> {
                 });
             }
             (Self::Overlay(it), Request::Contacts(peers)) => {
-                overlay(context, |context| it.on_request(context, crowd::Request::contacts(peers)));
+                overlay(context, |context| {
+                    it.on_request(context, partial_view::Request::contacts(peers))
+                });
             }
             (Self::Overlay(it), Request::Overlay(request)) => {
                 overlay(context, |context| it.on_request(context, request));
             }
             (Self::Overlay(it), Request::Leave) => {
-                overlay(context, |context| it.on_request(context, crowd::Request::leave()));
+                overlay(context, |context| it.on_request(context, partial_view::Request::leave()));
             }
             _ => {}
         }

@@ -26,13 +26,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::membership::{self, Profile};
-use crate::protocols::reach::Among;
+use crate::protocols::reach::RecipientSet;
 use crate::protocols::search::{self, Mode, Search};
 use crate::protocols::streams;
 use crate::reach::Goal;
 use crate::rumor::Id;
-use crate::stacks::crowd;
 use crate::stacks::delivery::{self, Delivery};
+use crate::stacks::partial_view;
 use crate::stacks::provider::{self, Provider};
 use crate::{Peer, Route, stack};
 
@@ -76,7 +76,7 @@ impl<P: Peer> Request<P> {
     /// met or times out. The caller chooses `ticket` to identify the message. Every notice about
     /// the message carries this ticket.
     #[must_use]
-    pub fn send(ticket: u64, payload: Bytes, recipients: Among<P>, goal: Goal) -> Self {
+    pub fn send(ticket: u64, payload: Bytes, recipients: RecipientSet<P>, goal: Goal) -> Self {
         Self::Delivery(delivery::Request::send(ticket, payload, recipients, goal))
     }
 
@@ -112,18 +112,18 @@ impl<P: Peer> Request<P> {
         Self::Neighbors(provider::Request::Contacts(seeds))
     }
 
-    /// Sets this node's input to the cluster-wide average ([`crowd::Request::supply`]). Has no
+    /// Sets this node's input to the cluster-wide average ([`partial_view::Request::supply`]). Has no
     /// effect unless the provider is the overlay.
     #[must_use]
     pub fn supply(value: i64) -> Self {
-        Self::Neighbors(provider::Request::Overlay(crowd::Request::supply(value)))
+        Self::Neighbors(provider::Request::Overlay(partial_view::Request::supply(value)))
     }
 
     /// Estimates the size of the cluster by sampling, in addition to the estimate that the overlay
     /// maintains continuously. Has no effect unless the provider is the overlay.
     #[must_use]
     pub fn estimate_size() -> Self {
-        Self::Neighbors(provider::Request::Overlay(crowd::Request::estimate_size()))
+        Self::Neighbors(provider::Request::Overlay(partial_view::Request::estimate_size()))
     }
 
     /// Leaves the cluster, and announces it. Stop the node afterwards.

@@ -10,10 +10,10 @@ use rumormill_core::protocols::sample_and_collide::{
 use rumormill_core::protocols::search::Search;
 use rumormill_core::protocols::system_size::{self, SystemSize};
 use rumormill_core::stacks::broadcast::Broadcast;
-use rumormill_core::stacks::census::Census;
 use rumormill_core::stacks::member::{self, LAST_TAG, Member};
 use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::stacks::{broadcast, census as size};
+use rumormill_core::stacks::size_estimator::Census;
+use rumormill_core::stacks::{broadcast, size_estimator as size};
 use rumormill_core::{Draw, Event, Script, SocketPeer, Ticks};
 
 use crate::common::{

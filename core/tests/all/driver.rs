@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_core::bytes::Bytes;
-use rumormill_core::endpoint::{
+use rumormill_core::driver::{
     Driver, DriverConfig, DriverError, Dropped, Loss, Mismatch, Recording, Refused,
 };
 use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Request, Settings};

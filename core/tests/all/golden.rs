@@ -9,16 +9,16 @@ use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
 use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
 use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::protocols::reach::Among;
+use rumormill_core::protocols::reach::RecipientSet;
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::streams::{self, Streams};
 use rumormill_core::rumor::Id;
 use rumormill_core::stacks::broadcast::{self, Broadcast};
-use rumormill_core::stacks::census::Census;
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::member::{self, Member};
 use rumormill_core::stacks::overlay::{self, Overlay};
+use rumormill_core::stacks::size_estimator::Census;
 use rumormill_core::{Neighborhood, Node, Protocol};
 
 use crate::common::{
@@ -85,7 +85,7 @@ fn streams() {
 fn confirmation() {
     let streams = streams::Settings { streams: 20, store: 60, ..crate::streams::small() };
     let ask = |payload| {
-        delivery::Request::send(7, payload, Among::Members, crate::reach::all_within(500))
+        delivery::Request::send(7, payload, RecipientSet::Members, crate::reach::all_within(500))
     };
     let hash = hash_of_a_run(&Delivery::new(streams, crate::reach::settings()), ask);
     assert_eq!(hash, 0x7566_a6a8_90a7_9f9f, "{hash:#018x}");

@@ -12,7 +12,7 @@ use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
 use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
 use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::protocols::reach::Among;
+use rumormill_core::protocols::reach::RecipientSet;
 use rumormill_core::protocols::rendezvous::{self, Rendezvous};
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::protocols::search::{self, Search};
@@ -21,10 +21,10 @@ use rumormill_core::rand::RngExt;
 use rumormill_core::reach::{Goal, Millionths};
 use rumormill_core::rumor::Id;
 use rumormill_core::stacks::broadcast::{self, Broadcast};
-use rumormill_core::stacks::census::Census;
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::member::{self, Member};
 use rumormill_core::stacks::overlay::Overlay;
+use rumormill_core::stacks::size_estimator::Census;
 use rumormill_core::trace::{Record, ReplayError, replay};
 use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
@@ -165,7 +165,7 @@ fn confirmation_ignores_names() {
     let delivery = Delivery::new(streams, crate::reach::settings());
     let (share, doubt) = (Millionths(500_000), Millionths(200_000));
     let goal = Goal { share, doubt, ..crate::reach::all_within(500) };
-    let ask = |step: u32| delivery::Request::send(0, payload(step), Among::Members, goal);
+    let ask = |step: u32| delivery::Request::send(0, payload(step), RecipientSet::Members, goal);
     for seed in 0..10 {
         under_other_names(&delivery, seed, ask).expect("the same run");
     }

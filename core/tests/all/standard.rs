@@ -8,7 +8,7 @@ use rumormill_core::protocols::streams;
 use rumormill_core::stacks::delivery::Delivery;
 use rumormill_core::stacks::provider::{self, Provider};
 use rumormill_core::stacks::standard::{Message, Notice, Request, Standard, Timer};
-use rumormill_core::stacks::{crowd, delivery, overlay};
+use rumormill_core::stacks::{delivery, overlay, partial_view};
 use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
 use rumormill_core::{Epoch, Event, Peer, SocketPeer, Ticks};
 
@@ -47,7 +47,7 @@ fn news<P: Peer>(members: impl IntoIterator<Item = P>) -> Message<P> {
 /// A message of a node that has an overlay.
 fn ping<P: Peer>() -> Message<P> {
     let ping = rumormill_core::protocols::neighbor_management::Message::Ping;
-    let ping = crowd::Message::Overlay(overlay::Message::Neighbors(ping));
+    let ping = partial_view::Message::Overlay(overlay::Message::Neighbors(ping));
     Message::Neighbors(provider::Message::Overlay(ping))
 }
 

@@ -9,7 +9,7 @@ use std::{fmt, io};
 use rumormill_core::cluster::{
     Config, EndpointBuilder, ForwardSecrecy, NotReady, Preset, StartError,
 };
-use rumormill_core::endpoint::Mismatch;
+use rumormill_core::driver::Mismatch;
 use rumormill_core::unstable::lifecycle;
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Wire};
 use rumormill_core::{Bias, Durable, Protocol, SocketPeer};
@@ -281,8 +281,14 @@ impl ClusterBuilder {
     /// [moved](Cluster::moved). The new node uses the predecessor's members as additional seeds,
     /// and announces that the predecessor has left. Messages that the predecessor has delivered are
     /// not delivered again.
+    pub fn successor_of(self, predecessor: &Cluster) -> Self {
+        Self { endpoint: self.endpoint.successor_of(&predecessor.shared.lock().endpoint), ..self }
+    }
+
+    /// The former name of [`successor_of`](Self::successor_of).
+    #[doc(hidden)]
     pub fn succeed(self, predecessor: &Cluster) -> Self {
-        Self { endpoint: self.endpoint.succeed(&predecessor.shared.lock().endpoint), ..self }
+        self.successor_of(predecessor)
     }
 
     /// Limits the wait for DNS and for the seeds. A node that is [founding](NotReady::Founding) a

@@ -39,7 +39,7 @@ impl Cluster {
     /// select a new one, and returns the new address. If the address is fixed, this never returns.
     ///
     /// The address is part of a node's identity. So to move, [leave](Self::leave), and start a node with the same
-    /// settings that [succeeds](super::ClusterBuilder::succeed) this one.
+    /// settings that [succeeds](super::ClusterBuilder::successor_of) this one.
     pub async fn moved(&self) -> IpAddr {
         let Some((advertise, bind)) = &self.shared.choice else { return pending().await };
         loop {

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_core::Epoch;
-use rumormill_core::endpoint::{DriverConfig, Loss, Recording};
+use rumormill_core::driver::{DriverConfig, Loss, Recording};
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 
 use crate::storage::keys::KeyRing;
@@ -34,7 +34,7 @@ pub struct Config {
     /// [`MAX_DATAGRAM`](crate::MAX_DATAGRAM). All nodes of a cluster need the same limit: a node drops longer datagrams,
     /// and their sender does not notice it.
     ///
-    /// Encryption adds [`OVERHEAD`](rumormill_core::endpoint::session::OVERHEAD) bytes, which are not part of this limit.
+    /// Encryption adds [`OVERHEAD`](rumormill_core::driver::session::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
     /// The seed of the state machine's random draws and of the phases of its timers. The nodes of a cluster need
     /// different seeds; otherwise their draws are not independent.

@@ -5,8 +5,9 @@
 //! # mod rumormill { pub use rumormill_core::*; pub use rumormill_tokio as node; }
 //! use std::time::Duration;
 //!
-//! use rumormill::node::rotation::Progress;
-//! use rumormill::node::{Handle, Key, KeysError};
+//! use rumormill::node::Key;
+//! use rumormill::node::driver::rotation::Progress;
+//! use rumormill::node::driver::{Handle, KeysError};
 //! use rumormill::{Protocol, SocketPeer};
 //!
 //! /// `members` are all nodes of the cluster, this one included.
@@ -31,7 +32,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::endpoint::Driver;
+use rumormill_core::driver::Driver;
 use rumormill_core::keys::KeyRefused;
 use rumormill_core::protocols::key_rotation::{Notice, OperationId, Storage, Task};
 use rumormill_core::wire::Wire;

@@ -1,4 +1,4 @@
-//! Sessions: the handshake and the encryption of [`rumormill_core::endpoint::session`], with a secret from the
+//! Sessions: the handshake and the encryption of [`rumormill_core::driver::session`], with a secret from the
 //! operating system.
 //!
 //! Kept for compatibility. New code uses [`Sessions`] directly.
@@ -6,17 +6,17 @@
 use std::net::SocketAddr;
 
 use rumormill_core::SocketPeer;
-use rumormill_core::endpoint::session::{Due, Sessions};
+use rumormill_core::driver::session::{Due, Sessions};
 use rumormill_core::wire::Label;
 
 use crate::storage::keys::{Key, KeyId, KeyRing};
 use crate::system::random;
 
-pub use rumormill_core::endpoint::session::{
+pub use rumormill_core::driver::session::{
     HandshakeDatagram, KeyState, OVERHEAD, OpenError, Opened, Sealed,
 };
 #[doc(hidden)]
-pub use rumormill_core::endpoint::session::{HandshakeDatagram as Greeting, OpenError as Barred};
+pub use rumormill_core::driver::session::{HandshakeDatagram as Greeting, OpenError as Barred};
 pub use rumormill_core::keys::KeyRefused;
 
 /// A wrapper of [`Sessions`], kept for compatibility.

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bytes::Bytes;
-use rumormill_core::protocols::reach::{Among, Notice, Refusal, Request};
+use rumormill_core::protocols::reach::{Notice, RecipientSet, Refusal, Request};
 use rumormill_core::reach::{DeliveryRequirement, OutOfRange, Uncertainty};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::standard::{self, Standard};
@@ -109,7 +109,7 @@ impl<X: ConfirmDelivery> Handle<X> {
 
     /// Broadcasts a message with delivery confirmation. First waits until the node has joined and
     /// its member list is not [uncertain](Self::uncertainty). That wait counts towards the timeout,
-    /// and is skipped for [`Among::These`]. Then waits until the protocol has capacity.
+    /// and is skipped for [`RecipientSet::These`]. Then waits until the protocol has capacity.
     ///
     /// The future does not borrow the handle, so it can run as a task of its own. If it is dropped, the message may be
     /// sent nevertheless.
@@ -122,7 +122,7 @@ impl<X: ConfirmDelivery> Handle<X> {
     pub fn send(
         &self,
         message: Bytes,
-        recipients: Among<SocketPeer>,
+        recipients: RecipientSet<SocketPeer>,
         requirement: DeliveryRequirement,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + use<X> {
         let requests = self.requests.clone();
@@ -131,7 +131,9 @@ impl<X: ConfirmDelivery> Handle<X> {
         let mut view = self.view.clone();
         async move {
             let mut goal = requirement.in_ticks(tick)?;
-            if !matches!(recipients, Among::These(_)) && *view.borrow() != ViewStatus::Trusted {
+            if !matches!(recipients, RecipientSet::These(_))
+                && *view.borrow() != ViewStatus::Trusted
+            {
                 let start = Instant::now();
                 timeout(requirement.within, view.wait_for(|it| *it == ViewStatus::Trusted))
                     .await

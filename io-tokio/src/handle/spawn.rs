@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::endpoint::{Counters, Driver, DriverError};
+use rumormill_core::driver::{Counters, Driver, DriverError};
 use rumormill_core::protocols::key_rotation::MAX_OPERATIONS;
 use rumormill_core::wire::Wire;
 use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
@@ -87,7 +87,7 @@ impl Bound {
         Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
     }
 
-    /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_core::endpoint::session)). All nodes of a
+    /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_core::driver::session)). All nodes of a
     /// cluster need the same keys, or none.
     ///
     /// # Errors

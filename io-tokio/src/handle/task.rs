@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{future, io, mem};
 
-use rumormill_core::endpoint::{Counters, Driver};
+use rumormill_core::driver::{Counters, Driver};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
 use tokio::sync::{mpsc, watch};

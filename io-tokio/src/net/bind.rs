@@ -3,8 +3,8 @@
 use std::io;
 use std::net::SocketAddr;
 
-use rumormill_core::endpoint::session::OVERHEAD;
-use rumormill_core::endpoint::{MAX_DATAGRAM, MIN_DATAGRAM};
+use rumormill_core::driver::session::OVERHEAD;
+use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 use rumormill_core::{Epoch, SocketPeer};
 
 use crate::storage::keys::KeyFileError;

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use std::{io, thread};
 
 use rumormill_core::Epoch;
-use rumormill_core::endpoint::{SendFailure, Transmit};
+use rumormill_core::driver::{SendFailure, Transmit};
 use tokio::sync::oneshot;
 
 use super::memory::{MemoryNetwork, MemorySocket, Process};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::reach::Among;
+use rumormill_core::protocols::reach::RecipientSet;
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::{reach, streams};
 use rumormill_core::reach::{Outcome, Wanted};
@@ -181,7 +181,7 @@ impl Storm {
         } else {
             None
         };
-        let among = audience.clone().map_or(Among::Members, Among::These);
+        let among = audience.clone().map_or(RecipientSet::Members, RecipientSet::These);
         let share = if number % 4 < 2 { 1.0 } else { 0.8 };
         let requirement = Wanted { share, doubt: 0.0, within: self.within };
         let sent = node.send(format!("message {number}").into(), among, requirement);

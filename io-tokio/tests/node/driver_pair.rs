@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::endpoint::{Driver, DriverConfig};
+use rumormill_core::driver::{Driver, DriverConfig};
 use rumormill_core::{Neighborhood, Node, Peer as _, SocketPeer};
 
 use crate::parrot::{Notice, Parrot, Request};

@@ -1,8 +1,8 @@
 //! What the handshake reports when settings differ.
 
 use proptest::prelude::*;
-use rumormill_core::endpoint::session::Parameters;
-use rumormill_core::endpoint::{DriverConfig, Mismatch};
+use rumormill_core::driver::session::Parameters;
+use rumormill_core::driver::{DriverConfig, Mismatch};
 use rumormill_core::wire::Label;
 
 use crate::driver_pair::{Host, peer, strict};

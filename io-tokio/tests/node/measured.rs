@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use rumormill_core::analysis::delivery::{Group, Plan, plan};
-use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{Outcome, Wanted};
 use rumormill_core::stacks::delivery::{Delivery, Notice};
@@ -82,7 +82,7 @@ impl Setting {
         }
         let sent = || nodes.iter().map(|node| node.counters().outgoing.attempted()).sum::<u64>();
         let (before, begun) = (sent(), Instant::now());
-        let message = nodes[0].send("void".into(), Among::Members, self.requirement);
+        let message = nodes[0].send("void".into(), RecipientSet::Members, self.requirement);
         let outcome = message.await.expect("it can be proven").outcome().await;
         let (time, datagrams) = (begun.elapsed(), sent() - before);
         assert!(matches!(outcome, Outcome::Met(_)), "{outcome:?}");

@@ -7,13 +7,14 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
+use rumormill_core::driver::FrameFilter;
 use rumormill_core::protocols::periodic_gossip::{self, MAX_RUMORS, Verdict};
 use rumormill_core::rumor::{Id, Notice, Rumor};
 use rumormill_core::stacks::broadcast::{Broadcast, Message};
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Header};
 use rumormill_core::{Epoch, SocketPeer};
-use rumormill_tokio::{Gate, spawn};
+use rumormill_tokio::driver::spawn;
 
 use crate::support::{
     EPOCH, LOOPBACK, MEMORY, acquainted, config, frame, frame_with, label, lonely_broadcast,
@@ -22,8 +23,8 @@ use crate::support::{
 
 type Heard = Message<SocketPeer>;
 
-fn gate() -> Gate {
-    Gate { label: label(), epoch: EPOCH, max_datagram: DEFAULT_MAX_DATAGRAM }
+fn gate() -> FrameFilter {
+    FrameFilter { label: label(), epoch: EPOCH, max_datagram: DEFAULT_MAX_DATAGRAM }
 }
 
 fn ids() -> impl Strategy<Value = Id<SocketPeer>> {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::endpoint::session::ForwardSecrecy::{self, Off, Prefer, Require};
-use rumormill_core::endpoint::{DriverConfig, Mismatch};
+use rumormill_core::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
+use rumormill_core::driver::{DriverConfig, Mismatch};
 
 use crate::driver_pair::{Host, peer, strict};
 use crate::support::ring;

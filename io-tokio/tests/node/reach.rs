@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::protocols::reach::{self, Among, Refusal};
+use rumormill_core::protocols::reach::{self, RecipientSet, Refusal};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{OutOfRange, Outcome, Wanted};
 use rumormill_core::stacks::delivery::{Delivery, Notice, Request};
@@ -51,7 +51,7 @@ async fn the_reach_of_a_message_grows_until_the_requirement_is_met_and_other_not
     let others = [node(&[]).await, node(&[]).await];
     let mut sender = node(&others.each_ref().map(Handle::peer)).await;
     let mut notices = sender.notices().expect("the first call returns them");
-    let sent = sender.send("first".into(), Among::Members, requirement(1.0, LONG));
+    let sent = sender.send("first".into(), RecipientSet::Members, requirement(1.0, LONG));
     let sent = soon(sent).await.expect("it can be proven");
     assert_eq!((sent.number(), sent.reach().of), (0, 3));
     assert!(soon(sent.at(0.5)).await);
@@ -62,7 +62,7 @@ async fn the_reach_of_a_message_grows_until_the_requirement_is_met_and_other_not
 
     // The application can follow a message itself.
     let goal = requirement(1.0, LONG).in_ticks(Duration::from_millis(1)).expect("a requirement");
-    let request = Request::send(7, "second".into(), Among::Members, goal);
+    let request = Request::send(7, "second".into(), RecipientSet::Members, goal);
     sender.request(request).await.expect("it runs");
     let mut own = Vec::new();
     let met = loop {
@@ -83,13 +83,14 @@ async fn a_requirement_that_cannot_be_confirmed_is_refused_with_the_nearest_one(
     let sender = node(&[other.peer()]).await;
     let send = |among, requirement| soon(sender.send("hello".into(), among, requirement));
     let sample =
-        send(Among::Sample(100), requirement(0.9, LONG)).await.expect_err("a small sample");
+        send(RecipientSet::Sample(100), requirement(0.9, LONG)).await.expect_err("a small sample");
     let SendError::Infeasible { nearest } = sample else { panic!("{sample}") };
     assert!(nearest.share < 0.9 && nearest.within == LONG, "{nearest:?}");
-    let none =
-        send(Among::These(Vec::new()), requirement(1.0, LONG)).await.expect_err("no audience");
+    let none = send(RecipientSet::These(Vec::new()), requirement(1.0, LONG))
+        .await
+        .expect_err("no audience");
     assert_eq!(none, SendError::Refused(Refusal::NoAudience));
-    let much = send(Among::Members, requirement(2.0, LONG)).await.expect_err("too much");
+    let much = send(RecipientSet::Members, requirement(2.0, LONG)).await.expect_err("too much");
     assert_eq!(much, SendError::OutOfRange(OutOfRange::Share(2.0)));
 }
 
@@ -98,14 +99,15 @@ async fn without_answers_the_outcome_is_open_also_when_the_node_stops() {
     let gone = node(&[]).await;
     let sender = node(&[gone.peer()]).await;
     gone.shutdown().await.expect("it ends");
-    let within = |time| soon(sender.send("hello".into(), Among::Members, requirement(1.0, time)));
+    let within =
+        |time| soon(sender.send("hello".into(), RecipientSet::Members, requirement(1.0, time)));
     let short = within(Duration::from_millis(20)).await.expect("it can be proven");
     let Outcome::Open(reach) = soon(short.outcome()).await else { panic!("not open") };
     assert_eq!((reach.have, reach.of, reach.silent.len()), (1, 2, 1));
     assert!(short.at(0.5).await && !soon(short.at(1.0)).await);
 
     let long = within(LONG).await.expect("it can be proven");
-    let late = sender.send("late".into(), Among::Members, requirement(1.0, LONG));
+    let late = sender.send("late".into(), RecipientSet::Members, requirement(1.0, LONG));
     sender.shutdown().await.expect("it ends");
     assert!(matches!(soon(long.outcome()).await, Outcome::Open(_)));
     assert!(!soon(long.at(1.0)).await);

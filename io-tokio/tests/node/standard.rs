@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::reach::{self, Among, Refusal};
+use rumormill_core::protocols::reach::{self, RecipientSet, Refusal};
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{Outcome, Uncertainty, Wanted};
@@ -90,7 +90,7 @@ async fn confirmed(
     within: Duration,
 ) -> Result<Outcome<SocketPeer>, SendError> {
     let requirement = Wanted { share: 1.0, doubt: 0.0, within };
-    let sent = soon(node.send("last".into(), Among::Members, requirement)).await?;
+    let sent = soon(node.send("last".into(), RecipientSet::Members, requirement)).await?;
     Ok(soon(sent.outcome()).await)
 }
 
@@ -266,6 +266,7 @@ async fn a_node_that_cannot_vouch_for_its_list_confirms_nothing() {
 
     let requirement = Wanted { share: 1.0, doubt: 0.0, within: LONG };
     let sent =
-        soon(first.send("named".into(), Among::These(vec![first.peer()]), requirement)).await;
+        soon(first.send("named".into(), RecipientSet::These(vec![first.peer()]), requirement))
+            .await;
     assert!(matches!(sent.expect("it needs no list").outcome().await, Outcome::Met(_)));
 }

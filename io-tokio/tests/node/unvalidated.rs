@@ -2,7 +2,7 @@
 //! within a budget.
 
 use rumormill_core::Epoch;
-use rumormill_core::endpoint::DriverConfig;
+use rumormill_core::driver::DriverConfig;
 use rumormill_core::wire::{Header, MAGIC};
 
 use crate::driver_pair::{Host, strict};

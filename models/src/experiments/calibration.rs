@@ -14,7 +14,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rumormill_core::protocols::reach::{Among, Message, Notice, Prover, Request, Settings, Tick};
+use rumormill_core::protocols::reach::{
+    Confirmer, Message, Notice, RecipientSet, Request, Settings, Tick,
+};
 use rumormill_core::reach::{Goal, Millionths, Outcome as End};
 use rumormill_core::{Bias, Effect, Effects, Event, Neighborhood, Node, Randomness, Ticks};
 
@@ -57,10 +59,10 @@ impl Calibration {
 struct Run<'a> {
     setting: &'a Calibration,
     random: Source,
-    sender: Node<u32, Prover<u32>>,
+    sender: Node<u32, Confirmer<u32>>,
     /// The sampled members, without crashed ones.
-    asked: BTreeMap<u32, Node<u32, Prover<u32>>>,
-    effects: Effects<u32, Prover<u32>>,
+    asked: BTreeMap<u32, Node<u32, Confirmer<u32>>>,
+    effects: Effects<u32, Confirmer<u32>>,
     /// For each member, whether it has the message.
     has: Vec<bool>,
     /// The members that have the message, in the order in which they received it.
@@ -82,7 +84,7 @@ impl Run<'_> {
     }
 
     /// Lets the sender handle an event, and carries out all effects at once.
-    fn step_sender(&mut self, event: Event<u32, Prover<u32>>) {
+    fn step_sender(&mut self, event: Event<u32, Confirmer<u32>>) {
         let mut events = vec![event];
         while let Some(event) = events.pop() {
             self.sender.handle(event, &mut self.random, &mut self.effects);
@@ -118,7 +120,7 @@ impl Run<'_> {
     }
 
     /// A sampled member handles an event. Its acknowledgement arrives at once, or is lost.
-    fn step_member(&mut self, at: u32, event: Event<u32, Prover<u32>>) {
+    fn step_member(&mut self, at: u32, event: Event<u32, Confirmer<u32>>) {
         let Some(member) = self.asked.get_mut(&at) else { return };
         let mut effects = Effects::new();
         member.handle(event, &mut self.random, &mut effects);
@@ -158,7 +160,7 @@ enum Output {
     Nothing,
 }
 
-fn owned(effect: Effect<'_, u32, Prover<u32>>) -> Output {
+fn owned(effect: Effect<'_, u32, Confirmer<u32>>) -> Output {
     match effect {
         Effect::Send { to, message } => Output::Sent(to.into_owned(), message),
         Effect::Notify(notice) => Output::Notice(notice),
@@ -179,8 +181,8 @@ fn settings(silence: Millionths) -> Settings {
     }
 }
 
-fn member(me: u32) -> Node<u32, Prover<u32>> {
-    Node::new(Neighborhood::new(me, 1), Prover::new(settings(Millionths::ZERO)))
+fn member(me: u32) -> Node<u32, Confirmer<u32>> {
+    Node::new(Neighborhood::new(me, 1), Confirmer::new(settings(Millionths::ZERO)))
 }
 
 impl Experiment for Calibration {
@@ -205,7 +207,7 @@ impl Experiment for Calibration {
     fn run(&self, seed: u64) -> Outcome {
         let size = self.size();
         let silence = u64::from(self.crashed) * 1_000_000 / u64::from(size);
-        let sender = Prover::new(settings(Millionths(silence as u32)));
+        let sender = Confirmer::new(settings(Millionths(silence as u32)));
         let mut has = vec![false; size as usize];
         has[0] = true;
         let mut run = Run {
@@ -219,7 +221,7 @@ impl Experiment for Calibration {
             ack_requests: 0,
             ended: None,
         };
-        let (payload, among) = (Bytes::new(), Among::Members);
+        let (payload, among) = (Bytes::new(), RecipientSet::Members);
         let request = Request::Send { ticket: 0, payload, among, goal: self.goal };
         run.step_sender(Event::Request(request));
         for _ in 0..ROUNDS {

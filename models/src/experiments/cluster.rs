@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::Config;
-use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{DeliveryRequirement, Outcome as End};
 use rumormill_core::stacks::delivery;
@@ -59,7 +59,7 @@ impl Experiment for Cluster {
         let requirement =
             DeliveryRequirement { share: 1.0, doubt: 0.0, within: config.probe_interval() * LIMIT };
         let goal = requirement.in_ticks(Duration::from_millis(1)).expect("a valid requirement");
-        let request = Request::send(0, Bytes::from_static(b"void"), Among::Members, goal);
+        let request = Request::send(0, Bytes::from_static(b"void"), RecipientSet::Members, goal);
         let _is_alive = run.simulation.request(0, request, &mut run.seen);
         let ended = run.until(|run| run.seen.is_met.is_some());
         let is_met = joined.is_some() && run.seen.is_met == Some(true);

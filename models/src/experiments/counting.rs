@@ -4,7 +4,7 @@
 //! The protocol works in *epochs*: each is one complete averaging, and yields one estimate.
 
 use rumormill_core::protocols::system_size;
-use rumormill_core::stacks::census::{Notice, Settings, SizeEstimator};
+use rumormill_core::stacks::size_estimator::{Notice, Settings, SizeEstimator};
 use rumormill_core::{Neighborhood, Node, Ticks};
 
 use super::views::others;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::analysis::delivery::{Group as Members, Plan, Refused, plan};
-use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{DeliveryRequirement, Goal, Outcome as End};
 use rumormill_core::stacks::delivery::{Delivery as Machine, Message, Notice, Request};
@@ -133,7 +133,8 @@ impl Experiment for Delivery {
             Counters { needed: self.goal.share.of(self.nodes), ..Counters::default() };
         let mut group =
             Simulation::new(setting, seed, &mut observer).expect("nodes numbered from 0");
-        let request = Request::send(0, Bytes::from_static(b"void"), Among::Members, self.goal);
+        let request =
+            Request::send(0, Bytes::from_static(b"void"), RecipientSet::Members, self.goal);
         let _is_alive = group.request(0, request, &mut observer);
         while observer.ended.is_none() && group.now() < u64::from(WITHIN + 1) * OVERLAY_PERIOD {
             group.run_until(group.now() + PER_TICK, &mut observer);

@@ -27,7 +27,7 @@ use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
 use crate::world::{Application, Kind, Successors, World};
 
-pub use crate::posed::ErasedModel;
+pub use crate::erased::ErasedModel;
 
 // The former names of renamed types, kept for compatibility.
 #[doc(hidden)]

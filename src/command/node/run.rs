@@ -145,7 +145,7 @@ async fn serve(
     #[cfg(unix)]
     rumormill::agent::reserve_descriptors(settings.transport);
     let http = settings.operation.bind_http().await?;
-    let builder = former.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
+    let builder = former.into_iter().fold(settings.builder(), |it, node| it.successor_of(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
     let cluster = started.map_err(addresses::name_flag)?;
     set_map_at_risk(settings.data_dir.is_some());

@@ -15,11 +15,11 @@ use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
 use crate::protocols::{cyclon, gauges, map, queries, reach, streams, topics};
 use crate::reach::Millionths;
-use crate::stacks::census::{self, SizeEstimator};
-use crate::stacks::crowd::PartialView;
 use crate::stacks::delivery::Delivery;
 use crate::stacks::overlay::{self, Overlay};
+use crate::stacks::partial_view::PartialView;
 use crate::stacks::provider::Provider;
+use crate::stacks::size_estimator::{self, SizeEstimator};
 use crate::stacks::standard::Standard;
 use crate::util::budget;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
@@ -325,8 +325,8 @@ impl Config {
 
     /// The settings of the size estimator of an overlay.
     #[must_use]
-    pub fn census(&self) -> census::Settings {
-        let mut settings = census::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
+    pub fn census(&self) -> size_estimator::Settings {
+        let mut settings = size_estimator::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
         let counts = &mut settings.averaging.counts;
         *counts = counts_within(self.max_message()).min(*counts);
         settings
@@ -374,7 +374,7 @@ mod tests {
 
     use crate::protocols::cyclon::Entry;
     use crate::stacks::standard::Message;
-    use crate::stacks::{crowd, provider};
+    use crate::stacks::{partial_view, provider};
     use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, MAX_LABEL, encode_frame};
     use crate::{Epoch, SocketPeer};
 
@@ -393,7 +393,7 @@ mod tests {
         let shuffle = cyclon::Message::Shuffle { number: u16::MAX, entries };
         let label = Label::new(&"x".repeat(MAX_LABEL)).expect("a long label");
         let header = Header { label, from: Epoch::LAST, to: Epoch::LAST };
-        let shuffle = crowd::Message::Overlay(overlay::Message::Shuffle(shuffle));
+        let shuffle = partial_view::Message::Overlay(overlay::Message::Shuffle(shuffle));
         let mut frame = Vec::new();
         let message = Message::Neighbors(provider::Message::Overlay(shuffle));
         encode_frame(&header, &message, &mut frame);

@@ -19,7 +19,7 @@ use crate::cluster::{Member, Message, Notice, Request, Warning};
 use crate::driver::Mismatch;
 use crate::protocols::lifecycle::{self, Work};
 use crate::stacks::standard::Standard;
-use crate::stacks::{crowd, delivery, provider};
+use crate::stacks::{delivery, partial_view, provider};
 use crate::transport::frame::{Extension, Frame};
 use crate::util::budget;
 use crate::{Event, Peer, Protocol, SocketPeer};
@@ -232,7 +232,7 @@ impl Endpoint {
                 services.broadcast.on_confirmation(cx, notice)
             }
             Notice::Search(notice) => search::on_notice(cx, notice),
-            Notice::Neighbors(provider::Notice::Overlay(crowd::Notice::Census(notice))) => {
+            Notice::Neighbors(provider::Notice::Overlay(partial_view::Notice::Census(notice))) => {
                 services.size.on_notice(cx, notice)
             }
             Notice::Neighbors(notice) => self.on_neighbors(notice),
@@ -249,10 +249,10 @@ impl Endpoint {
                 lifecycle.on_list_notice(view, transport, events, &notice);
                 self.roll_call.on_list_notice(view, transport, &notice);
             }
-            Overlay(crowd::Notice::Overlay(notice)) => {
+            Overlay(partial_view::Notice::Overlay(notice)) => {
                 changed = view.on_overlay_notice(events, metrics, notice)
             }
-            Overlay(crowd::Notice::SilentContact(seed)) => {
+            Overlay(partial_view::Notice::SilentContact(seed)) => {
                 lifecycle.with_view(view).warn_of_silence(events, seed)
             }
             OtherProvider(peer) => {

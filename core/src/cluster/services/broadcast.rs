@@ -44,7 +44,7 @@ use crate::cluster::{
 };
 use crate::driver::Host;
 use crate::protocols::lifecycle::Flush;
-use crate::protocols::reach::{self, Among, Progress, Prover, Refusal};
+use crate::protocols::reach::{self, Confirmer, Progress, RecipientSet, Refusal};
 use crate::protocols::streams;
 use crate::protocols::streams::part::take_first;
 use crate::reach::{Millionths, Outcome};
@@ -61,8 +61,8 @@ pub(crate) struct Broadcast {
     /// `begin_send` and `finish_send`.
     reply: Option<Result<Progress<SocketPeer>, SendError>>,
     /// The second instance of `reach`, which confirms processing. `host` runs it.
-    processing: Node<SocketPeer, Prover<SocketPeer>>,
-    host: Host<Prover<SocketPeer>>,
+    processing: Node<SocketPeer, Confirmer<SocketPeer>>,
+    host: Host<Confirmer<SocketPeer>>,
     /// When the members that have not acknowledged are next asked indirectly, through other
     /// members.
     next_relay: Duration,
@@ -87,7 +87,7 @@ impl Broadcast {
         seed: u64,
     ) -> Self {
         let mut processing =
-            Node::new(Neighborhood::new(view.id(), 0), Prover::new(view.config.reach()));
+            Node::new(Neighborhood::new(view.id(), 0), Confirmer::new(view.config.reach()));
         let mut host = Host::new(TICK, seed);
         // At its start the protocol only chooses a random identifier, and sends nothing.
         host.step(view.now, &mut processing, crate::Event::Start).for_each(drop);
@@ -142,7 +142,7 @@ impl Broadcast {
         }
         cx.report_lacking(audience.members.iter().copied(), Capability::Processing);
         let copy = payload.clone();
-        let among = Among::These(audience.members);
+        let among = RecipientSet::These(audience.members);
         self.process(
             cx,
             crate::Event::Request(reach::Request::Send { ticket, payload: copy, among, goal }),
@@ -308,7 +308,7 @@ impl Broadcast {
         &'a self,
         view: &'a NodeView,
         processed: bool,
-    ) -> &'a Prover<SocketPeer> {
+    ) -> &'a Confirmer<SocketPeer> {
         if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
     }
 
@@ -400,7 +400,7 @@ impl Broadcast {
         );
     }
 
-    fn process(&mut self, cx: &mut Cx<'_>, event: crate::Event<SocketPeer, Prover<SocketPeer>>) {
+    fn process(&mut self, cx: &mut Cx<'_>, event: crate::Event<SocketPeer, Confirmer<SocketPeer>>) {
         for (to, message) in self.host.step(cx.now, &mut self.processing, event) {
             cx.send(&to, Frame::Extension(Extension::Processing(message)));
         }
@@ -480,11 +480,11 @@ fn deliver(cx: &mut Cx<'_>, Id { origin, sequence }: Id<SocketPeer>, payload: By
     cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload });
 }
 
-/// Describes the recipients to `reach`. Uses `Among::Members` if they are exactly this node and all
+/// Describes the recipients to `reach`. Uses `RecipientSet::Members` if they are exactly this node and all
 /// its neighbours, because one acknowledgement can then cover several messages.
-fn among(view: &NodeView, recipients: Vec<SocketPeer>) -> Among<SocketPeer> {
+fn among(view: &NodeView, recipients: Vec<SocketPeer>) -> RecipientSet<SocketPeer> {
     let view = view.neighborhood();
     let is_view = recipients.len() == view.peers().len() + 1
         && recipients.iter().all(|id| *id == view.me() || view.contains(id));
-    if is_view { Among::Members } else { Among::These(recipients) }
+    if is_view { RecipientSet::Members } else { RecipientSet::These(recipients) }
 }

@@ -14,7 +14,7 @@ use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Event, Member, Warning};
 use crate::protocols::sample_and_collide::{Failure, Notice as Sampling};
 use crate::protocols::{averaging, system_size};
-use crate::stacks::census::Notice;
+use crate::stacks::size_estimator::Notice;
 
 /// The confidence level of a size estimate from random-walk samples.
 const CONFIDENCE: f64 = 0.95;

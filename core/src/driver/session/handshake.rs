@@ -54,8 +54,8 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::endpoint::session::OpenError;
-use crate::endpoint::session::crypto::{
+use crate::driver::session::OpenError;
+use crate::driver::session::crypto::{
     Crypto, Extensions, Message, Nonce, Packet, SessionId, Side, Signed,
 };
 use crate::keys::KeyId;

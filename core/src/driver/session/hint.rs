@@ -10,7 +10,7 @@ use super::OpenError;
 use super::crypto::Message;
 use super::envelope::{read_address, write_address};
 use super::format::{self, HandshakeDatagram, Kind, PREFIX, Token};
-use crate::endpoint::Mismatch;
+use crate::driver::Mismatch;
 use crate::keys::KeyId;
 use crate::wire::Malformed;
 

@@ -35,8 +35,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::handshake::{Handshake, Received};
-use crate::endpoint::session::OpenError;
-use crate::endpoint::session::crypto::{Extensions, Message, Signed};
+use crate::driver::session::OpenError;
+use crate::driver::session::crypto::{Extensions, Message, Signed};
 use crate::keys::KeyId;
 use crate::unstable::exchange::{Initiation, InitiationOf, KeyExchange, Response};
 

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::ForwardSecrecy;
 use super::envelope::write_address;
-use crate::endpoint::Mismatch;
+use crate::driver::Mismatch;
 
 const OFFERS_NOISE: u8 = 1 << 2;
 const REQUIRES_NOISE: u8 = 1 << 3;

@@ -27,7 +27,7 @@ use alloc::collections::BTreeMap;
 use bytes::Bytes;
 
 use crate::SocketPeer;
-use crate::endpoint::Gate;
+use crate::driver::FrameFilter;
 use crate::wire::decode_header;
 
 /// The number of bytes that may be sent per byte received, as in QUIC (RFC 9000, section 8).
@@ -46,12 +46,12 @@ const MAX_ADDRESSES: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct Budget {
-    gate: Gate,
+    gate: FrameFilter,
     credit: BTreeMap<SocketPeer, usize>,
 }
 
 impl Budget {
-    pub(super) fn new(gate: Gate) -> Self {
+    pub(super) fn new(gate: FrameFilter) -> Self {
         Self { gate, credit: BTreeMap::new() }
     }
 
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn a_flood_of_addresses_is_bounded_and_spares_an_active_peer() {
         let (label, epoch) = (Label::default(), Epoch(7));
-        let mut budget = Budget::new(Gate { label, epoch, max_datagram: 1200 });
+        let mut budget = Budget::new(FrameFilter { label, epoch, max_datagram: 1200 });
         let mut frame = Vec::new();
         encode_header(&Header { label, from: Epoch(1), to: epoch }, &mut frame);
         let frame = frame.into();

@@ -10,7 +10,7 @@ use core::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::places::PeerIndex;
+use crate::peer_index::PeerIndex;
 use crate::protocols::membership::profile::Profile;
 use crate::protocols::membership::record::{Record, State, Versioned};
 use crate::protocols::membership::settings::Settings;

@@ -170,7 +170,7 @@ impl<P: Peer> Poll<P> {
         self.end_if_met(index, &mut report);
     }
 
-    /// See [`Prover::pending`](crate::protocols::reach::Prover::pending).
+    /// See [`Confirmer::pending`](crate::protocols::reach::Confirmer::pending).
     pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Reach<P>)> {
         let pending = self.messages.iter().enumerate().filter(|(_, it)| it.stage == Stage::Pending);
         pending.map(|(index, it)| (it.ticket, self.reach(index)))

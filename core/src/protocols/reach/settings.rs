@@ -102,7 +102,7 @@ wire_by_serde!(Message);
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[doc(alias = "recipients")]
-pub enum Among<P: Peer> {
+pub enum RecipientSet<P: Peer> {
     /// This node and its view. Use it where the view holds all members.
     Members,
     /// These members, for example those with a certain tag.
@@ -110,6 +110,9 @@ pub enum Among<P: Peer> {
     /// A cluster of this size, of which the view is a random sample. At most 90 % can be confirmed.
     Sample(u32),
 }
+
+#[doc(hidden)]
+pub use RecipientSet as Among;
 
 /// The requests of the application, and those of the broadcast layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -122,7 +125,7 @@ pub enum Request<P: Peer> {
         /// The content.
         payload: Bytes,
         /// The recipients.
-        among: Among<P>,
+        among: RecipientSet<P>,
         /// The delivery requirement.
         goal: Goal,
     },
@@ -211,7 +214,7 @@ pub enum Refusal {
     /// There are no recipients, or the member list is uncertain.
     #[error(
         "there are no recipients, or the member list is uncertain: the node has not joined, has just started \
-         alone, or sees no majority; wait, or name the recipients with `Among::These`"
+         alone, or sees no majority; wait, or name the recipients with `RecipientSet::These`"
     )]
     NoAudience,
     /// The payload is too long.

@@ -15,7 +15,7 @@ use core::ops::{Deref, Index, IndexMut};
 use core::{fmt, mem};
 
 use crate::Peer;
-use crate::places::Positions;
+use crate::peer_index::Positions;
 use crate::protocols::streams::settings::Settings;
 use crate::protocols::streams::stream::Stream;
 

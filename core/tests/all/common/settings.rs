@@ -11,7 +11,7 @@ use rumormill_core::protocols::{
     search, system_size,
 };
 use rumormill_core::seen::Memory;
-use rumormill_core::stacks::{census, overlay};
+use rumormill_core::stacks::{overlay, size_estimator};
 
 pub(crate) const MEMORY: Memory = Memory { origins: 1000, forget_after: Some(3) };
 
@@ -88,8 +88,8 @@ pub(crate) fn averaging() -> averaging::Settings {
 
 /// A size estimator with `averaging` and `sampling`, which discards the lowest and the highest
 /// count.
-pub(crate) fn census() -> census::Settings {
-    census::Settings {
+pub(crate) fn census() -> size_estimator::Settings {
+    size_estimator::Settings {
         averaging: averaging(),
         size: system_size::Settings { unit: 8, trim: 1 },
         sampling: sampling(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::reach::{Among, Notice as Proof, Progress};
+use rumormill_core::protocols::reach::{Notice as Proof, Progress, RecipientSet};
 use rumormill_core::protocols::streams;
 use rumormill_core::rand::RngExt;
 use rumormill_core::reach::{Goal, Millionths, Outcome};
@@ -82,7 +82,7 @@ impl Group {
     fn send(&mut self, index: usize, goal: Goal) {
         self.tickets += 1;
         let payload = Bytes::from(format!("message {}", self.tickets));
-        let request = Request::send(self.tickets, payload, Among::Members, goal);
+        let request = Request::send(self.tickets, payload, RecipientSet::Members, goal);
         self.handle(self.nodes[index].me(), Event::Request(request));
     }
 

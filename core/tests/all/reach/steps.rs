@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::reach::{
-    Among, Message, Notice, Progress, Prover, Refusal, Request, Settings, Tick,
+    Confirmer, Message, Notice, Progress, RecipientSet, Refusal, Request, Settings, Tick,
 };
 use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
 use rumormill_core::rumor::PayloadTooLong;
@@ -13,13 +13,13 @@ use rumormill_core::{Effect, Epoch, Event, Peer, Protocol, SocketPeer, Ticks};
 use super::{all_within, settings};
 use crate::common::{self, Machine, armed, notices, peer_at, sent, sorted, source};
 
-type Process<P = u32> = Machine<P, Prover<P>>;
+type Process<P = u32> = Machine<P, Confirmer<P>>;
 
 const PAYLOAD: Bytes = Bytes::from_static(b"void");
 
 /// Node 0 and its neighbours.
 fn process(others: u32, settings: Settings) -> Process {
-    let mut process = Machine::new(0, 0..=others, Prover::new(settings));
+    let mut process = Machine::new(0, 0..=others, Confirmer::new(settings));
     assert_eq!(process.start(), []);
     process
 }
@@ -28,12 +28,17 @@ fn has<P: Peer>(origin: P, first: u64, next: u64) -> Request<P> {
     Request::Has { origin, first, next, key: None }
 }
 
-fn to_send<P: Peer>(ticket: u64, among: Among<P>, goal: Goal) -> Request<P> {
+fn to_send<P: Peer>(ticket: u64, among: RecipientSet<P>, goal: Goal) -> Request<P> {
     Request::Send { ticket, payload: PAYLOAD, among, goal }
 }
 
 /// Sends a message, to which the broadcast layer gives a number.
-fn send(process: &mut Process, number: u64, among: Among<u32>, goal: Goal) -> Vec<Notice<u32>> {
+fn send(
+    process: &mut Process,
+    number: u64,
+    among: RecipientSet<u32>,
+    goal: Goal,
+) -> Vec<Notice<u32>> {
     let mut chance = source(number);
     let request = Event::Request(to_send(100 + number, among, goal));
     let offered = notices(&process.act(request, &mut chance));
@@ -55,8 +60,8 @@ fn ended(ticket: u64, outcome: Outcome<u32>) -> Notice<u32> {
 
 /// Explicit recipients: node 0 and `others` more. Their acknowledgements are requested separately
 /// from the message.
-fn listed(others: u32) -> Among<u32> {
-    Among::These((0..=others).collect())
+fn listed(others: u32) -> RecipientSet<u32> {
+    RecipientSet::These((0..=others).collect())
 }
 
 /// The members that are asked in the next tick, sorted, and the number that they are asked for.
@@ -95,7 +100,7 @@ fn a_message_is_met_when_all_members_have_answered() {
 #[test]
 fn a_member_counts_once_and_an_unknown_peer_or_a_wrong_key_never() {
     let mut process = process(2, settings());
-    send(&mut process, 0, Among::Members, all_within(1000));
+    send(&mut process, 0, RecipientSet::Members, all_within(1000));
     assert_eq!(notices(&process.receive(1, have(0, 1))).len(), 1);
     assert_eq!(process.receive(1, have(0, 1)), []);
     assert_eq!(process.receive(3, have(0, 1)), []);
@@ -106,7 +111,7 @@ fn a_member_counts_once_and_an_unknown_peer_or_a_wrong_key_never() {
 fn an_answer_covers_all_messages_before_it_and_messages_share_questions() {
     let mut process = process(1, settings());
     for number in 0..10 {
-        send(&mut process, number, Among::Members, all_within(1000));
+        send(&mut process, number, RecipientSet::Members, all_within(1000));
     }
     assert_eq!(asked(&mut process), Some((vec![1], 9)));
     assert_eq!(notices(&process.receive(1, have(0, 4))).len(), 8);
@@ -135,7 +140,7 @@ fn many_questions_are_spread_over_ticks() {
 #[test]
 fn a_message_asks_all_members_unless_another_one_is_followed() {
     let mut process = process(2, settings());
-    let ask = |ticket| to_send(ticket, Among::Members, all_within(1000));
+    let ask = |ticket| to_send(ticket, RecipientSet::Members, all_within(1000));
     let broadcast = |key| [Notice::Broadcast { payload: PAYLOAD, key }];
     assert_eq!(notices(&process.ask(ask(1))), broadcast(Some(0)));
     process.ask(has(0, 0, 1));
@@ -191,8 +196,8 @@ fn a_member_does_not_claim_what_it_has_skipped() {
     let answer = sent(&process.receive(1, Message::Ask { key: 7, number: 3 }));
     assert_eq!(answer, [(vec![1], Message::Have { key: 7, first: 5, next: 6 })]);
 
-    send(&mut process, 0, Among::Members, all_within(10));
-    send(&mut process, 1, Among::Members, all_within(10));
+    send(&mut process, 0, RecipientSet::Members, all_within(10));
+    send(&mut process, 1, RecipientSet::Members, all_within(10));
     assert_eq!(notices(&process.receive(1, have(1, 2))), [Notice::Has { ticket: 101, member: 1 }]);
     assert_eq!(process.receive(1, have(0, 2)), [], "it has said that it skipped the first");
     let outcomes = pass(&mut process, 1);
@@ -203,13 +208,13 @@ fn a_member_does_not_claim_what_it_has_skipped() {
 #[test]
 fn a_late_answer_still_counts_but_does_not_change_the_outcome() {
     let mut process = process(1, settings());
-    send(&mut process, 0, Among::Members, all_within(20));
+    send(&mut process, 0, RecipientSet::Members, all_within(20));
     assert_eq!(pass(&mut process, 2), [ended(100, Outcome::Open(reach(1, 2, &[1])))]);
     let late = notices(&process.receive(1, have(0, 1)));
     assert_eq!(late, [Notice::Has { ticket: 100, member: 1 }]);
     assert_eq!(process.node.protocol.followed(), 0);
 
-    send(&mut process, 1, Among::Members, all_within(20));
+    send(&mut process, 1, RecipientSet::Members, all_within(20));
     assert_eq!(pass(&mut process, 4).len(), 1);
     assert_eq!(process.node.protocol.followed(), 0, "it is forgotten after the same time");
 }
@@ -219,7 +224,7 @@ fn a_message_is_missed_if_too_many_members_have_left() {
     let goal = Goal { share: Millionths(600_000), ..all_within(10) };
     for (leaving, is_open) in [(&[1][..], true), (&[1, 2], false)] {
         let mut process = process(3, settings());
-        send(&mut process, 0, Among::Members, goal);
+        send(&mut process, 0, RecipientSet::Members, goal);
         leaving.iter().for_each(|peer| assert!(process.node.neighborhood.remove(peer)));
         let [Notice::Ended { outcome, .. }] = &pass(&mut process, 1)[..] else {
             panic!("one outcome")
@@ -232,9 +237,9 @@ fn a_message_is_missed_if_too_many_members_have_left() {
 fn a_restarted_member_is_another_one_and_a_contact_becomes_the_incarnation_that_answers() {
     let (me, first, second) = (peer_at(0, 1), peer_at(1, 5), peer_at(1, 6));
     let met_by = |listed: SocketPeer, from: SocketPeer| {
-        let mut process: Process<SocketPeer> = Machine::new(me, [], Prover::new(settings()));
+        let mut process: Process<SocketPeer> = Machine::new(me, [], Confirmer::new(settings()));
         process.start();
-        process.ask(to_send(1, Among::These(vec![me, listed]), all_within(1000)));
+        process.ask(to_send(1, RecipientSet::These(vec![me, listed]), all_within(1000)));
         process.ask(has(me, 0, 1));
         !process.receive(from, have(0, 1)).is_empty()
     };
@@ -246,7 +251,7 @@ fn a_restarted_member_is_another_one_and_a_contact_becomes_the_incarnation_that_
 fn a_sample_is_drawn_once_and_shows_the_share() {
     let mut process = process(999, settings());
     let goal = Goal { share: Millionths(900_000), doubt: Millionths(1000), ..all_within(1000) };
-    let sent = send(&mut process, 0, Among::Members, goal);
+    let sent = send(&mut process, 0, RecipientSet::Members, goal);
     let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
     assert_eq!((reach.have, reach.of, reach.silent.len()), (1, 1000, 63));
     let members = reach.silent.clone();
@@ -263,7 +268,7 @@ fn a_wish_that_cannot_be_proven_is_refused_with_the_nearest_that_can() {
     let mut process = process(30, settings());
     let mut refused = |share, doubt| {
         let goal = Goal { share: Millionths(share), doubt: Millionths(doubt), ..all_within(10) };
-        let request = Event::Request(to_send(1, Among::Sample(100_000), goal));
+        let request = Event::Request(to_send(1, RecipientSet::Sample(100_000), goal));
         match &notices(&process.act(request, &mut source(1)))[..] {
             [Notice::Refused { why: Refusal::Infeasible { nearest }, .. }] => Some(*nearest),
             _ => None,
@@ -281,10 +286,10 @@ fn a_wish_that_cannot_be_proven_is_refused_with_the_nearest_that_can() {
 fn a_message_without_audience_or_too_long_is_refused() {
     let mut process = process(2, settings());
     let refused = |why| [Notice::Refused { ticket: 1, why }];
-    let nowhere = process.ask(to_send(1, Among::These(vec![]), all_within(10)));
+    let nowhere = process.ask(to_send(1, RecipientSet::These(vec![]), all_within(10)));
     assert_eq!(notices(&nowhere), refused(Refusal::NoAudience));
     let why = Refusal::TooLong(PayloadTooLong { length: 9, limit: 8 });
-    process.ask(to_send(1, Among::Members, all_within(10)));
+    process.ask(to_send(1, RecipientSet::Members, all_within(10)));
     assert_eq!(notices(&process.ask(Request::NotSent(why))), refused(why));
     assert_eq!(notices(&process.ask(Request::NotSent(why))), [Notice::NotSent(why)]);
 }
@@ -292,7 +297,7 @@ fn a_message_without_audience_or_too_long_is_refused() {
 #[test]
 fn a_message_waits_until_the_broadcast_layer_has_room() {
     let mut process = process(2, settings());
-    let request = to_send(1, Among::Members, all_within(1000));
+    let request = to_send(1, RecipientSet::Members, all_within(1000));
     let effects = process.ask(request.clone());
     assert_eq!(armed(&effects), [(Tick, Ticks(10))]);
     assert_eq!(process.ask(Request::NotSent(Refusal::NoRoom)), []);
@@ -309,9 +314,9 @@ fn a_message_waits_until_the_broadcast_layer_has_room() {
 fn the_memory_is_bounded() {
     let mut process = process(2, Settings { messages: 3, origins: 2, ..settings() });
     for number in 0..3 {
-        send(&mut process, number, Among::Members, all_within(30));
+        send(&mut process, number, RecipientSet::Members, all_within(30));
     }
-    let refused = notices(&process.ask(to_send(9, Among::Members, all_within(30))));
+    let refused = notices(&process.ask(to_send(9, RecipientSet::Members, all_within(30))));
     assert_eq!(refused, [Notice::Refused { ticket: 9, why: Refusal::NoRoom }]);
     assert_eq!((pass(&mut process, 3).len(), process.node.protocol.followed()), (3, 0));
     for origin in 5..9 {
@@ -323,7 +328,7 @@ fn the_memory_is_bounded() {
 #[test]
 fn the_only_member_has_its_message() {
     let mut process = process(0, settings());
-    let notices = send(&mut process, 0, Among::Members, all_within(10));
+    let notices = send(&mut process, 0, RecipientSet::Members, all_within(10));
     assert_eq!(notices.last(), Some(&ended(100, Outcome::Met(reach(1, 1, &[])))));
 }
 
@@ -331,7 +336,7 @@ fn the_only_member_has_its_message() {
 fn a_key_is_drawn_at_the_start() {
     let keys = [1, 2].map(|seed| {
         let settings = Settings { keys: u32::MAX, ..settings() };
-        let mut process: Process = Machine::new(0, [1], Prover::new(settings));
+        let mut process: Process = Machine::new(0, [1], Confirmer::new(settings));
         process.act(Event::Start, &mut source(seed));
         send(&mut process, 0, listed(1), all_within(1000));
         let effects = process.act(Event::Timer(Tick), &mut source(1));
@@ -347,8 +352,8 @@ fn a_key_is_drawn_at_the_start() {
 #[test]
 fn a_member_is_asked_at_most_once_in_a_period_even_if_it_answers() {
     let mut process = process(1, settings());
-    send(&mut process, 0, Among::Members, all_within(1000));
-    send(&mut process, 1, Among::Members, all_within(1000));
+    send(&mut process, 0, RecipientSet::Members, all_within(1000));
+    send(&mut process, 1, RecipientSet::Members, all_within(1000));
     assert_eq!(asked(&mut process), Some((vec![1], 1)));
     process.receive(1, have(0, 1));
     assert_eq!((1..50).find(|_| asked(&mut process).is_some()), Some(20));
@@ -356,7 +361,7 @@ fn a_member_is_asked_at_most_once_in_a_period_even_if_it_answers() {
 
 #[test]
 fn a_sample_stands_for_at_least_the_view() {
-    let notices = send(&mut process(2, settings()), 0, Among::Sample(1), all_within(10));
+    let notices = send(&mut process(2, settings()), 0, RecipientSet::Sample(1), all_within(10));
     assert_eq!(notices, [Notice::Sent { ticket: 100, number: 0, reach: reach(1, 3, &[1, 2]) }]);
 }
 
@@ -365,7 +370,7 @@ fn the_nearest_feasible_share_is_the_greatest() {
     let refusal = |share| {
         let mut process = process(99, Settings { asked: 20, ..settings() });
         let goal = Goal { share, doubt: Millionths(1000), ..all_within(10) };
-        let request = Event::Request(to_send(1, Among::Members, goal));
+        let request = Event::Request(to_send(1, RecipientSet::Members, goal));
         match notices(&process.act(request, &mut source(1)))[..] {
             [Notice::Refused { why: Refusal::Infeasible { nearest }, .. }] => Some(nearest.share),
             _ => None,
@@ -380,7 +385,7 @@ fn each_member_is_in_a_sample_equally_often() {
     let goal = Goal { share: Millionths(500_000), doubt: Millionths(100_000), ..all_within(10) };
     let mut counts = [0_usize; 10];
     for number in 0..500 {
-        let sent = send(&mut process(10, settings()), number, Among::Members, goal);
+        let sent = send(&mut process(10, settings()), number, RecipientSet::Members, goal);
         let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
         reach.silent.iter().for_each(|member| counts[*member as usize - 1] += 1);
     }
@@ -392,7 +397,7 @@ fn each_member_is_in_a_sample_equally_often() {
 fn a_count_that_reaches_the_share_has_no_error_probability() {
     let mut process = process(9, settings());
     let goal = Goal { share: Millionths(200_000), doubt: Millionths(100_000), ..all_within(10) };
-    let sent = send(&mut process, 0, Among::Members, goal);
+    let sent = send(&mut process, 0, RecipientSet::Members, goal);
     let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
     let answers = notices(&process.receive(reach.silent[0], have(0, 1)));
     let Some(Notice::Ended { outcome, .. }) = answers.last() else { panic!("{answers:?}") };
@@ -402,7 +407,8 @@ fn a_count_that_reaches_the_share_has_no_error_probability() {
 #[test]
 fn each_message_has_its_own_recipients() {
     let mut process = process(2, settings());
-    let recipients = [Among::Members, Among::These(vec![0, 1, 7]), Among::Members];
+    let recipients =
+        [RecipientSet::Members, RecipientSet::These(vec![0, 1, 7]), RecipientSet::Members];
     for (number, (among, silent)) in (0..).zip(recipients.into_iter().zip([2, 7, 2])) {
         let (ticket, reach) = (100 + number, reach(1, 3, &[1, silent]));
         let sent = send(&mut process, number, among, all_within(1000));
@@ -413,13 +419,14 @@ fn each_message_has_its_own_recipients() {
 #[test]
 fn a_restart_changes_the_recipients_of_later_messages_and_earlier_ones_are_missed() {
     let (me, first, second) = (peer_at(0, 1), peer_at(1, 5), peer_at(1, 6));
-    for among in [Among::Members, Among::These(vec![me, first])] {
-        let mut process: Process<SocketPeer> = Machine::new(me, [first], Prover::new(settings()));
+    for among in [RecipientSet::Members, RecipientSet::These(vec![me, first])] {
+        let mut process: Process<SocketPeer> =
+            Machine::new(me, [first], Confirmer::new(settings()));
         process.start();
         process.ask(to_send(1, among, all_within(10)));
         process.ask(has(me, 0, 1));
         process.receive(second, Message::Ask { key: 7, number: 0 });
-        process.ask(to_send(2, Among::Members, all_within(1000)));
+        process.ask(to_send(2, RecipientSet::Members, all_within(1000)));
         let sent = notices(&process.ask(has(me, 0, 2)));
         assert!(matches!(&sent[..], [Notice::Sent { reach, .. }] if reach.silent == [second]));
         let ended = notices(&process.act(Event::Timer(Tick), &mut source(1)));
@@ -430,7 +437,7 @@ fn a_restart_changes_the_recipients_of_later_messages_and_earlier_ones_are_misse
 #[test]
 fn a_message_that_all_have_skipped_still_gets_its_outcome() {
     let mut process = process(1, settings());
-    send(&mut process, 0, Among::Members, all_within(10));
+    send(&mut process, 0, RecipientSet::Members, all_within(10));
     assert_eq!(process.receive(1, have(1, 2)), []);
     assert_eq!(pass(&mut process, 1), [ended(100, Outcome::Missed(reach(1, 2, &[1])))]);
     assert_eq!(process.act(Event::Timer(Tick), &mut common::NoDraw), [], "no timer is left");
@@ -441,7 +448,7 @@ fn late_answers_are_awaited_while_at_most_half_of_the_capacity_is_used() {
     for (messages, followed) in [(2, 2), (3, 0)] {
         let mut process = process(1, Settings { messages: 4, ..settings() });
         for number in 0..messages {
-            send(&mut process, number, Among::Members, all_within(10));
+            send(&mut process, number, RecipientSet::Members, all_within(10));
         }
         pass(&mut process, 1);
         assert_eq!(process.node.protocol.followed(), followed);
@@ -451,7 +458,7 @@ fn late_answers_are_awaited_while_at_most_half_of_the_capacity_is_used() {
 #[test]
 fn a_node_is_flushed_and_takes_another_message_once_the_broadcast_layer_has_the_last() {
     let mut process = process(2, settings());
-    let request = to_send(1, Among::Members, all_within(1000));
+    let request = to_send(1, RecipientSet::Members, all_within(1000));
     let is_idle = |process: &Process| {
         let node = &process.node;
         [node.protocol.is_flushed(&node.neighborhood), node.has_room(&request)]
@@ -465,7 +472,7 @@ fn a_node_is_flushed_and_takes_another_message_once_the_broadcast_layer_has_the_
 #[test]
 fn the_progress_of_a_message_follows_its_notices() {
     let mut process = process(2, settings());
-    let sent = send(&mut process, 3, Among::Members, all_within(10));
+    let sent = send(&mut process, 3, RecipientSet::Members, all_within(10));
     let (ticket, mut progress) = Progress::begin(&sent[0]).expect("it was sent");
     assert_eq!((ticket, progress.number), (103, 3));
     progress.note(&notices(&process.receive(1, have(0, 4)))[0]);

@@ -7,7 +7,7 @@
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use rumormill::endpoint::Transmit;
+use rumormill::driver::Transmit;
 use semihosting::io::{self, Read, Stdin, Stdout, Write};
 
 /// The host truncates longer datagrams.

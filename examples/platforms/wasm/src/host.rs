@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
-use rumormill::endpoint::Transmit;
+use rumormill::driver::Transmit;
 
 #[link(wasm_import_module = "host")]
 unsafe extern "C" {

@@ -302,6 +302,7 @@ pub fn group<X: Protocol<ModelPeer>>(size: u8, protocol: &X) -> Vec<Node<ModelPe
 /// The next life of a node: a new peer with the same index, and with the protocol and view of
 /// `node`. `None` after the last life.
 #[must_use]
+#[doc(alias("restart", "incarnation"))]
 pub fn later_life<X: Protocol<ModelPeer>>(node: &Node<ModelPeer, X>) -> Option<Node<ModelPeer, X>> {
     let view = &node.neighborhood;
     let mut again = Neighborhood::new(node.me().next_life()?, view.capacity());

@@ -10,9 +10,9 @@ use std::time::Instant;
 use rumormill_core::Protocol;
 use rumormill_core::trace::Title;
 use rumormill_models::ModelPeer;
+use rumormill_models::erased::ErasedModel;
 use rumormill_models::exact::export::Size;
 use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict};
-use rumormill_models::posed::ErasedModel;
 use rumormill_models::stateright::Search;
 use rumormill_models::world::{Application, Setting, World, WorldBuilder, WorldError};
 

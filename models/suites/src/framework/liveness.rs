@@ -5,8 +5,8 @@
 
 use std::time::Instant;
 
+use rumormill_models::erased::ErasedModel;
 use rumormill_models::explore::{Limits, PropertyKind};
-use rumormill_models::posed::ErasedModel;
 use rumormill_models::stateright::unstable::check_surely;
 
 use super::report::{LIVENESS_SEARCH, Report, SecondOpinion, SuiteError};

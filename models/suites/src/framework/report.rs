@@ -7,7 +7,7 @@
 
 use rumormill_models::exact::SampleError;
 use rumormill_models::explore::{ExploreError, PropertyKind};
-use rumormill_models::story::ExecutionError;
+use rumormill_models::world::ExecutionError;
 use rumormill_models::world::WorldError;
 use serde::Serialize;
 

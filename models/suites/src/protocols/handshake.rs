@@ -11,9 +11,9 @@ mod symbolic;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rumormill_core::endpoint::session::Parameters;
-use rumormill_core::endpoint::session::crypto::{Crypto as _, Message};
-use rumormill_core::endpoint::session::handshake::{Handshake, Limits, Protection};
+use rumormill_core::driver::session::Parameters;
+use rumormill_core::driver::session::crypto::{Crypto as _, Message};
+use rumormill_core::driver::session::handshake::{Handshake, Limits, Protection};
 use rumormill_core::{Neighborhood, Node, Protocol};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};

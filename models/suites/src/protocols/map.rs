@@ -17,7 +17,7 @@ use rumormill_core::protocols::map::{Request, Settings, Spread, Write};
 use rumormill_core::unstable::fanout::{Route, Zone};
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::posed::ErasedModel;
+use rumormill_models::erased::ErasedModel;
 use rumormill_models::world::{Fault, Scheduler, Setting, World, WorldError};
 
 use crate::Suite;

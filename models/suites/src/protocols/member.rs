@@ -13,9 +13,9 @@ use rumormill_core::protocols::{
     sample_and_collide, system_size,
 };
 use rumormill_core::stacks::broadcast::Broadcast;
-use rumormill_core::stacks::census::{self, SizeEstimator};
 use rumormill_core::stacks::member::{Member, Notice, Request};
 use rumormill_core::stacks::overlay::{self, Overlay};
+use rumormill_core::stacks::size_estimator::{self, SizeEstimator};
 use rumormill_core::{Effect, Neighborhood, Node, Protocol, Ticks, rumor};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};
@@ -110,10 +110,10 @@ impl Received {
         None
     }
 
-    pub(super) fn record_size_estimate(&mut self, notice: &census::Notice<ModelPeer>) {
+    pub(super) fn record_size_estimate(&mut self, notice: &size_estimator::Notice<ModelPeer>) {
         match notice {
-            census::Notice::Sampling(_) => self.sampled = true,
-            census::Notice::Size(system_size::Notice::Estimated { high, .. }) => {
+            size_estimator::Notice::Sampling(_) => self.sampled = true,
+            size_estimator::Notice::Size(system_size::Notice::Estimated { high, .. }) => {
                 self.size = u32::try_from(*high).ok().or(self.size);
             }
             _ => {}
@@ -229,9 +229,9 @@ pub(super) fn search() -> search::Settings {
 
 /// Settings for size estimation. Each estimate needs a leader. To elect one, each node draws a
 /// random number, its *ticket*. `tickets` is the number of possible values.
-pub(super) fn census(tickets: u32) -> census::Settings {
+pub(super) fn census(tickets: u32) -> size_estimator::Settings {
     let (period, unit) = (PERIOD, 8);
-    census::Settings {
+    size_estimator::Settings {
         averaging: averaging::Settings {
             period,
             answer: period,

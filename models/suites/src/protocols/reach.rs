@@ -9,7 +9,7 @@
 mod post;
 
 use bytes::Bytes;
-use rumormill_core::protocols::reach::{self, Among, Message, Prover, Settings};
+use rumormill_core::protocols::reach::{self, Confirmer, Message, RecipientSet, Settings};
 use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
 use rumormill_core::{Bias, Effect, Peer, Protocol, Ticks, as_set};
 use rumormill_models::ModelPeer;
@@ -52,13 +52,13 @@ macro_rules! over_post {
 
             use super::post::{self, Post};
             use super::Notice;
-            use $($path)::+::Prover;
+            use $($path)::+::Confirmer;
 
             stack! {
                 /// Broadcast with confirmation.
                 pub(super) struct Machine<P> notifies Notice<P> {
                     post: Post(Post<P>) => route_post,
-                    reach: Reach(Prover<P>) => route_reach,
+                    reach: Reach(Confirmer<P>) => route_reach,
                 }
             }
 
@@ -261,7 +261,7 @@ fn setting<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
 ) -> Setting<X, Ledger> {
     let machine = Machine {
         post: Post::<ModelPeer>::new(way, kept),
-        reach: Prover::new(Settings {
+        reach: Confirmer::new(Settings {
             tick: Ticks(1),
             period: Ticks(1),
             at_once: 10,
@@ -273,7 +273,7 @@ fn setting<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
         }),
     };
     let members = (0..views.len() as u8).map(ModelPeer).collect();
-    let among = if way == Way::Push { Among::These(members) } else { Among::Members };
+    let among = if way == Way::Push { RecipientSet::These(members) } else { RecipientSet::Members };
     let percent = |share| Millionths(share * 10_000);
     let Requirement { share, doubt, within } = required;
     let goal = Goal { share: percent(share), doubt: percent(doubt), within: Ticks(within) };

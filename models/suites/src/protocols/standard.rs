@@ -5,17 +5,17 @@
 mod requests;
 
 use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::protocols::renyi_erdos::Fanout;
 use rumormill_core::protocols::search::{Mode, Search};
 use rumormill_core::protocols::{neighbor_management, streams, system_size};
 use rumormill_core::reach::{Goal, Millionths, Outcome};
-use rumormill_core::stacks::census::{self, SizeEstimator};
-use rumormill_core::stacks::crowd::{self, PartialView};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::overlay::{self, Overlay};
+use rumormill_core::stacks::partial_view::{self, PartialView};
 use rumormill_core::stacks::provider::{self, Provider};
+use rumormill_core::stacks::size_estimator::{self, SizeEstimator};
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
@@ -130,19 +130,21 @@ impl<X: Protocol<ModelPeer>> Application<X> for Caller {
                 let answer = known.received.record_search((me, ModelPeer(2)), notice);
                 requests.extend(answer.map(Request::Search).as_ref().map(recast));
             }
-            Notice::Neighbors(provider::Notice::Overlay(crowd::Notice::Census(notice))) => {
+            Notice::Neighbors(provider::Notice::Overlay(partial_view::Notice::Census(notice))) => {
                 known.received.record_size_estimate(&notice);
-                if let census::Notice::Size(system_size::Notice::Estimated { averaged, .. }) =
-                    notice
+                if let size_estimator::Notice::Size(system_size::Notice::Estimated {
+                    averaged,
+                    ..
+                }) = notice
                 {
                     known.greatest = averaged.greatest;
                 }
             }
             Notice::Neighbors(
                 provider::Notice::List(membership::Notice::Left(_))
-                | provider::Notice::Overlay(crowd::Notice::Overlay(overlay::Notice::Neighbors(
-                    neighbor_management::Notice::Left(_),
-                ))),
+                | provider::Notice::Overlay(partial_view::Notice::Overlay(
+                    overlay::Notice::Neighbors(neighbor_management::Notice::Left(_)),
+                )),
             ) => known.has_seen_leave = true,
             Notice::Neighbors(provider::Notice::List(membership::Notice::Joined(_))) => {
                 known.joined += 1;
@@ -159,7 +161,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for Caller {
 /// A broadcast that all nodes of the view must acknowledge.
 fn send() -> Request<ModelPeer> {
     let goal = Goal { share: Millionths::ONE, doubt: Millionths::ZERO, within: Ticks(4) };
-    Request::send(0, title(), Among::Members, goal)
+    Request::send(0, title(), RecipientSet::Members, goal)
 }
 
 fn look_up() -> Request<ModelPeer> {

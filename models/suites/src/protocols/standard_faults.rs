@@ -10,7 +10,7 @@
 //! receiver begins its second probe interval. The sender's time is unlimited.
 
 use rumormill_core::protocols::membership::{self, Membership};
-use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{Goal, Millionths, Outcome};
 use rumormill_core::stacks::delivery;
@@ -144,7 +144,7 @@ fn faulty<X: Protocol<ModelPeer>>(observer: Observer) -> Partitioned<X, Observer
     let nodes = converged((2, 2), &settings).into_iter().map(stacked).collect();
     let mut setting = Setting::new(nodes, observer, Scheduler::Prompt { in_flight: 1 });
     let goal = Goal { share: Millionths::ONE, doubt: Millionths::ZERO, within: Ticks(3) };
-    let send = Request::<ModelPeer>::send(0, "a".into(), Among::Members, goal);
+    let send = Request::<ModelPeer>::send(0, "a".into(), RecipientSet::Members, goal);
     setting.first_requests = vec![(SENDER, recast(&send))];
     setting.faults.loss = Fault::AtMost(1);
     setting.faults.crash = Fault::AtMost(1);

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rumormill::cluster::{Cluster, NotReady, Warning};
-use rumormill::endpoint::Mismatch;
+use rumormill::driver::Mismatch;
 
 use crate::command::support::output::log_warn;
 

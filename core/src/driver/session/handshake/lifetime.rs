@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 
 use super::session::Session;
 use super::{Handshake, Validated};
-use crate::endpoint::session::crypto::{Crypto, SessionId, Side};
+use crate::driver::session::crypto::{Crypto, SessionId, Side};
 use crate::keys::KeyId;
 
 /// The number of sessions kept per peer in addition to the latest. Simultaneous handshakes create

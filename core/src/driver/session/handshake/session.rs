@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::window::Window;
-use crate::endpoint::session::OpenError;
-use crate::endpoint::session::crypto::{Nonce, SessionId, Side};
+use crate::driver::session::OpenError;
+use crate::driver::session::crypto::{Nonce, SessionId, Side};
 use crate::keys::KeyId;
 use crate::unstable::exchange::AGEING;
 

@@ -12,8 +12,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "keeps_the_size_to_itself",
         thought: "only the application needs the size",
         file: MEMBER,
-        right: "        census::Notice::Size(system_size::Notice::AtMost(size)) => {",
-        wrong: "        census::Notice::Size(system_size::Notice::AtMost(size)) if size == 0 => {",
+        right: "        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) => {",
+        wrong: "        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) if size == 0 => {",
     },
     Bug {
         name: "walks_for_nothing",

@@ -8,7 +8,7 @@ use super::Bug;
 const STANDARD: &str = "stacks/standard.rs";
 const DELIVERY: &str = "stacks/delivery.rs";
 const PROVIDER: &str = "stacks/provider.rs";
-const CROWD: &str = "stacks/crowd.rs";
+const PARTIAL_VIEW: &str = "stacks/partial_view.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {
@@ -35,16 +35,16 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "drops_its_samples",
         thought: "the end of a walk concerns the application alone",
-        file: CROWD,
+        file: PARTIAL_VIEW,
         right: "            Route::Layer(sampled(Sample::Sampled(at)))\n",
         wrong: "            let _unused = at;\n            Route::Nowhere\n",
     },
     Bug {
         name: "prefers_its_guess",
         thought: "only the application needs the size",
-        file: CROWD,
-        right: "        census::Notice::Size(system_size::Notice::AtMost(size)) => {",
-        wrong: "        census::Notice::Size(system_size::Notice::AtMost(size)) if size == 0 => {",
+        file: PARTIAL_VIEW,
+        right: "        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) => {",
+        wrong: "        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) if size == 0 => {",
     },
     Bug {
         name: "counts_the_neighbours",

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::endpoint::session::crypto::{Nonce, SessionId, Signed};
-use rumormill_core::endpoint::session::{OpenError, handshake as real};
+use rumormill_core::driver::session::crypto::{Nonce, SessionId, Signed};
+use rumormill_core::driver::session::{OpenError, handshake as real};
 use rumormill_core::unstable::exchange::{InitiationOf, Response};
 use rumormill_core::unstable::noise as real_noise;
 use rumormill_core::{Context, Never, Protocol, Ticks};

@@ -4,8 +4,8 @@
 //! The responder first issues a *cookie*, a token bound to the initiator's address. The initiator
 //! returns it in an `Initiation`, and the responder completes the exchange with a `Response`.
 
-use rumormill_core::endpoint::session::ForwardSecrecy::{self, Off, Prefer, Require};
-use rumormill_core::endpoint::session::crypto::{Crypto as _, Extensions, Message};
+use rumormill_core::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
+use rumormill_core::driver::session::crypto::{Crypto as _, Extensions, Message};
 use rumormill_core::unstable::exchange::{Initiation, InitiationOf, KeyExchange as _, Response};
 use rumormill_core::unstable::noise::{Noise, Step};
 use rumormill_models::ModelPeer;

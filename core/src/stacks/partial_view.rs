@@ -25,9 +25,9 @@ use crate::protocols::fixed_size::{self, FixedSize};
 use crate::protocols::rendezvous::{self, Rendezvous};
 use crate::protocols::sample_and_collide::{self, Request as Sample};
 use crate::protocols::{averaging, random_walk, system_size};
-use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::member::LAST_TAG;
 use crate::stacks::overlay::{self, Overlay};
+use crate::stacks::size_estimator::{self, SizeEstimator};
 use crate::{Peer, Route, stack};
 
 stack! {
@@ -50,7 +50,7 @@ pub enum Notice<P: Peer> {
     /// The view, and random walks.
     Overlay(overlay::Notice<P>),
     /// The size of the cluster, and averages.
-    Census(census::Notice<P>),
+    Census(size_estimator::Notice<P>),
     /// For other layers: an upper bound on the cluster size.
     AtMost(u32),
     /// This seed has never answered. It is retried indefinitely.
@@ -87,7 +87,7 @@ impl<P: Peer> Request<P> {
     /// and the maximum of all nodes' inputs.
     #[must_use]
     pub fn supply(value: i64) -> Self {
-        Self::Census(census::Request::Averaging(averaging::Request(value)))
+        Self::Census(size_estimator::Request::Averaging(averaging::Request(value)))
     }
 
     /// Starts a one-off estimate of the cluster size by Sample & Collide. The continuous estimate
@@ -126,12 +126,12 @@ fn route_size<P: Peer>(size: fixed_size::Notice) -> Route<Request<P>, Notice<P>>
     Route::Application(Notice::AtMost(size.0))
 }
 
-fn route_estimator<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
+fn route_estimator<P: Peer>(notice: size_estimator::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
-        census::Notice::Size(system_size::Notice::AtMost(size)) => {
+        size_estimator::Notice::Size(system_size::Notice::AtMost(size)) => {
             Route::Layer(Request::Rendezvous(rendezvous::Request::Size(size)))
         }
-        census::Notice::Sampling(sample_and_collide::Notice::Wanted) => {
+        size_estimator::Notice::Sampling(sample_and_collide::Notice::Wanted) => {
             Route::Layer(Request::Overlay(overlay::Request::random_node(SAMPLE)))
         }
         other => Route::Application(Notice::Census(other)),
@@ -146,5 +146,5 @@ fn route_rendezvous<P: Peer>(notice: rendezvous::Notice<P>) -> Route<Request<P>,
 }
 
 fn sampled<P: Peer>(request: Sample<P>) -> Request<P> {
-    Request::Census(census::Request::Sampling(request))
+    Request::Census(size_estimator::Request::Sampling(request))
 }
