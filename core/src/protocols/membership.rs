@@ -8,7 +8,7 @@
 //!
 //! Below, `Take` merges a record into the list, `Learn` queues it for gossip, and `Compare` checks
 //! whether the sender `q` has a different list. ASK requests a copy of a list, which arrives in
-//! *pages*. Single words on the right name submodules.
+//! *pages*. Single words on the right name the [components](#components).
 //!
 //! ```text
 //!  1: every period
@@ -29,11 +29,28 @@
 //! 15:   Compare(q, message)                                                     ▷ exchange
 //! ```
 //!
-//! Each component is a small state machine in its own module, with its pseudo-code: [`probing`],
-//! [`suspicion`], [`local_health`], [`buddy`], [`news`] (dissemination of membership updates),
-//! [`exchange`] (list synchronisation) and [`contacts`] (seeds). This module connects them through
-//! the member list, [`members`]. The components are not separate protocols, since one message
-//! carries data for several of them. A period is one probe interval.
+//! A period is one probe interval.
+//!
+//! # Components
+//!
+//! Each component has a source file in `protocols/membership`, which begins with its pseudo-code.
+//! The components are not separate protocols, since one message carries data for several of them.
+//! Below, `n` is the number of live members.
+//!
+//! | component | rule |
+//! |---|---|
+//! | `probing` | Ping one member per period, in shuffled rounds. Without an ack, ask other members (*relays*) to ping it, and retry once before suspecting it. |
+//! | `suspicion` | A suspect has [`Settings::suspicion`] + log₄ `n` periods to refute. That time doubles for each missing confirmation by a relay. |
+//! | `local_health` | Late acks, silent relays and being suspected raise a score, and timely acks lower it. The probe interval and timeout are multiplied by the score + 1. |
+//! | `buddy` | Tell a suspected or failed member of its state directly, so that it need not wait for gossip. |
+//! | `record` | Order the records of an address by incarnation, then by epoch, and then by state: alive < suspected < failed < left. |
+//! | `news` | Piggyback and gossip each update a multiple of ⌈ln(`n` + 1)⌉ times. A received duplicate counts as a transmission. |
+//! | `exchange` | Messages carry a hash of the sender's list. If gossip will not repair a difference, pull that list. |
+//! | `contacts` | Ask each seed that is not a live member for its list, for ever, with exponential backoff. |
+//!
+//! A client runs [`Guest`] instead, which only copies the list.
+//!
+//! # Further rules
 //!
 //! **The neighbourhood mirrors the member list**: its peers are the members that are alive or
 //! suspected, and its capacity limits the list. Only a limited number of neighbours can change per
@@ -94,7 +111,8 @@ mod sending;
 pub mod settings;
 pub mod suspicion;
 
-pub use crate::protocols::membership::members::{Member, Members};
+pub use crate::protocols::membership::guest::Guest;
+pub use crate::protocols::membership::members::{Full, Member, Members, Merged};
 pub use crate::protocols::membership::message::{Kind, MAX_RECORDS, Message};
 pub use crate::protocols::membership::profile::{BadProfile, MAX_PROFILE, Profile};
 pub use crate::protocols::membership::record::{MAX_CONFIRMATIONS, Record, State, Versioned};
@@ -276,7 +294,7 @@ impl<P: Peer> Membership<P> {
         self.members.live()
     }
 
-    /// The factor by which Lifeguard stretches this node's timeouts ([`local_health`]).
+    /// The factor by which Lifeguard stretches this node's timeouts.
     #[must_use]
     pub fn slowdown(&self) -> u8 {
         self.health.factor()

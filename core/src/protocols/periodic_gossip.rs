@@ -17,7 +17,7 @@
 //!
 //! That description leaves some rules open. This implementation chooses the following:
 //! - A message is *recent* ("hot") for a number of periods, for ever, or until other nodes know it
-//!   ([`interest`]).
+//!   ([`Interest`]).
 //! - The buffer is bounded. When it is full, the oldest message is evicted, and this node no longer
 //!   spreads it ([`Notice::CrowdedOut`]). A rumor that exceeds this node's message size is
 //!   delivered, but not spread.

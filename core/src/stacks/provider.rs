@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | [`Provider::List`] | all members ([`membership`]) | up to a few thousand nodes |
 //! | [`Provider::Overlay`] | a random sample ([`partial_view`]) | larger clusters |
-//! | [`Provider::Guest`] | a copy of the list ([`guest`]) | a client, which does not join |
+//! | [`Provider::Guest`] | a copy of the list ([`Guest`]) | a client, which does not join |
 //!
 //! The layers above work with any provider, and learn the cluster size from [`Notice::Size`]. All
 //! members of a cluster need the same provider. If a node receives a message from a different

@@ -2,6 +2,9 @@
 //!
 //! In an *exchange*, two nodes send each other their states, and both adopt the mean. The
 //! computation restarts regularly; each run is an *epoch*.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 

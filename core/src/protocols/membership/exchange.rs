@@ -26,6 +26,9 @@
 //!   copying node tells that member, so that the member can refute the report. Normally the node
 //!   also suspects the member. It does not while two clusters merge: each side of a healed
 //!   partition has declared the other failed, so such reports mean little.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use serde::{Deserialize, Serialize};
 

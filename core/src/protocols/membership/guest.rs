@@ -20,6 +20,9 @@
 //!
 //! A client never announces itself, so it is on no member list, and no node waits for it. Its copy
 //! is a snapshot, which does not follow later changes.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 
@@ -32,6 +35,8 @@ use crate::reach::Uncertainty;
 use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 
 /// A client: copies the member list without becoming a member.
+///
+/// No node lists the client or waits for it. Its copy does not follow later changes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[doc(alias = "client")]

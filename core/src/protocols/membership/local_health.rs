@@ -25,6 +25,9 @@
 //! Lifeguard also raises the score for every failed probe. This implementation leaves the score
 //! unchanged if a relay has sent a NACK, because the NACK shows that this node receives messages in
 //! time. Otherwise one member's crash would slow down the others, especially in small clusters.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use serde::{Deserialize, Serialize};
 

@@ -3,6 +3,9 @@
 //! The list changes by merging *records* (membership updates). A member is *live* if it is alive or
 //! suspected. Its *profile* is its name and tags. An *epoch* distinguishes successive processes at
 //! one address.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 use core::fmt;

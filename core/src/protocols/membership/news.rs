@@ -19,6 +19,9 @@
 //! Duplicates become frequent once most nodes have an update, so `Repeated` ends dissemination
 //! early. The few nodes that miss the update get it by anti-entropy
 //! ([`exchange`](super::exchange)).
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

@@ -29,6 +29,9 @@
 //! - **Relays are stateless.** A relayed ping and its ack both name the node that started the
 //!   probe, so the relay knows where to forward the ack. A relay also needs no timer, because it
 //!   sends its NACK at once. (In the Lifeguard paper, it waits until shortly before the timeout.)
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

@@ -1,4 +1,7 @@
 //! Member metadata: a name and tags.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::string::String;
 use alloc::sync::Arc;

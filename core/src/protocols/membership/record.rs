@@ -13,6 +13,9 @@
 //! This order is total. A node keeps the newest record that it has received, so the order of
 //! arrival does not matter. Only the member itself raises its incarnation, to refute a suspicion or
 //! a failure. The profile has its own version, and is compared by that alone.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use serde::{Deserialize, Serialize};
 

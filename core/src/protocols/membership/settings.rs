@@ -3,6 +3,9 @@
 //! A *record* is an update about one member, and a member's *profile* is its name and tags. A
 //! *digest* is a hash of the member list. The *neighbours* are the live members, as other protocol
 //! layers see them. A *relay* pings a member on behalf of a node whose own ping got no ack.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 
@@ -42,14 +45,14 @@ pub struct Settings {
     /// The modulus of probe sequence numbers. An ack that is late by this many periods is mistaken
     /// for a newer one.
     pub numbers: u16,
-    /// The base of the [suspicion timeout](super::suspicion), in periods; at least 1. Larger
+    /// The base of the [suspicion timeout](super#components), in periods; at least 1. Larger
     /// clusters add to it.
     pub suspicion: u8,
     /// The number of relays that must confirm a suspicion; at most
     /// [`MAX_CONFIRMATIONS`](super::MAX_CONFIRMATIONS). The timeout doubles for each missing
     /// confirmation.
     pub confirmations: u8,
-    /// The maximum [local health](super::local_health) score. A slow node multiplies its probe
+    /// The maximum [local health](super#components) score. A slow node multiplies its probe
     /// interval and timeout by up to `slowdown + 1`.
     pub slowdown: u8,
     /// The interval at which queued membership updates are gossiped. Nothing is sent while there

@@ -1,24 +1,7 @@
 //! Rules for how long a node spreads a rumor. A rumor is *hot* while the node still spreads it.
 //!
-//! In "Epidemic Algorithms for Replicated Database Maintenance" (Demers et al. 1987, section 1.4),
-//! a site loses interest in a rumor when it contacts sites that already know it. The variants of
-//! the paper are parameters here. Rules that the paper leaves open:
-//! - A node decides once per period whether a rumor stays hot, even if it sent the rumor to several
-//!   peers. The paper does this for pulls (Table 3, footnote); here it applies to pushes too.
-//! - A receiver can send *feedback* on whether it *needed* a rumor. A rumor counts as needed if the
-//!   receiver first learned it in the receiver's current period. So if two copies of a new rumor
-//!   arrive in one period, both count as needed. This matches the paper's tables if all nodes act
-//!   at the same time. A receiver that rejects a rumor reports it as not needed.
-//! - A pull requests all of the peer's hot rumors, without listing the rumors that the requester
-//!   already has. This matches the paper's Table 3.
-//! - A push-pull exchange does list the requester's rumors. The peer does not send the listed
-//!   rumors back, and the exchange does not count towards its losing interest in them.
-//! - Feedback that is lost or late has no effect. So a rumor without any feedback stays hot.
-//! - A node accepts feedback from a peer only if it sent rumors to that peer in this period. Other
-//!   feedback is rejected ([`Notice::FeedbackRefused`](crate::rumor::Notice::FeedbackRefused)).
-//!   Feedback on a rumor that was not sent is ignored.
-//! - Feedback is trusted. A peer that always claims to need a rumor keeps it hot for ever. A peer
-//!   that always denies it can stop the rumor early, unless another peer needs it.
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use core::num::NonZeroU16;
 
@@ -27,6 +10,26 @@ use serde::{Deserialize, Serialize};
 use crate::Bias;
 
 /// How long a rumor stays hot: the rule by which a node stops spreading it.
+///
+/// In "Epidemic Algorithms for Replicated Database Maintenance" (Demers et al. 1987, section 1.4),
+/// a site loses interest in a rumor when it contacts sites that already know it. The variants of
+/// the paper are parameters here. Rules that the paper leaves open:
+/// - A node decides once per period whether a rumor stays hot, even if it sent the rumor to several
+///   peers. The paper does this for pulls (Table 3, footnote); here it applies to pushes too.
+/// - A receiver can send *feedback* on whether it *needed* a rumor. A rumor counts as needed if the
+///   receiver first learned it in the receiver's current period. So if two copies of a new rumor
+///   arrive in one period, both count as needed. This matches the paper's tables if all nodes act
+///   at the same time. A receiver that rejects a rumor reports it as not needed.
+/// - A pull requests all of the peer's hot rumors, without listing the rumors that the requester
+///   already has. This matches the paper's Table 3.
+/// - A push-pull exchange does list the requester's rumors. The peer does not send the listed
+///   rumors back, and the exchange does not count towards its losing interest in them.
+/// - Feedback that is lost or late has no effect. So a rumor without any feedback stays hot.
+/// - A node accepts feedback from a peer only if it sent rumors to that peer in this period. Other
+///   feedback is rejected ([`Notice::FeedbackRefused`](crate::rumor::Notice::FeedbackRefused)).
+///   Feedback on a rumor that was not sent is ignored.
+/// - Feedback is trusted. A peer that always claims to need a rumor keeps it hot for ever. A peer
+///   that always denies it can stop the rumor early, unless another peer needs it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Interest {
     /// For ever.

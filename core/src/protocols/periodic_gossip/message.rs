@@ -1,4 +1,7 @@
 //! The messages of periodic gossip. A *rumor* is an application message that is being spread.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -2,6 +2,9 @@
 //!
 //! A query spreads by flooding or by random walks. A node with matching results, called a
 //! *responder* or *server*, replies with a *hit*, which returns along the query's path.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -2,6 +2,9 @@
 //!
 //! A node packs its broadcasts into numbered *segments*, which form its *stream*. That node is the
 //! stream's *origin*.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -3,6 +3,9 @@
 //!
 //! Small blocks avoid heap fragmentation. Evicting a segment frees a datagram-sized hole in the
 //! heap. A block can reuse such a hole, whereas one large buffer per stream could not.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};

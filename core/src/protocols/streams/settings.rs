@@ -3,6 +3,9 @@
 //!
 //! Each sender (*origin*) packs its messages into numbered, datagram-sized *segments*, which form
 //! its *stream*. Every node keeps recent segments in its *store*, to forward and retransmit them.
+//!
+//! This module is internal. Its public path is kept for compatibility.
+#![doc(hidden)]
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
