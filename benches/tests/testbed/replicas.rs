@@ -66,6 +66,39 @@ fn a_writer_that_leaves_at_once_still_tells_a_skipped_replica() {
     assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
 }
 
+/// Writes 1 MB at once, in a cluster whose writers poll only every second.
+fn burst_beside_slow() -> Testbed {
+    let mut config = Config::default();
+    config.gossip_interval = SECOND;
+    let mut testbed = Testbed::new(3, &config, LOCAL, 1);
+    testbed.run_for(20 * SECOND);
+    testbed.impair(SLOW, Fault::Slow.impairment());
+    testbed.write(WRITER, (0..100).map(|key| Write::put(key.to_string(), message(LENGTH))));
+    assert!(testbed.run_until(SECOND / 2, |it| keys(it, 2) == 100));
+    testbed
+}
+
+#[test]
+fn a_replica_learns_of_its_lag_although_the_last_poll_is_lost() {
+    let mut testbed = burst_beside_slow();
+    testbed.call(WRITER, |it, now| it.leave(now, 2 * SECOND));
+    testbed.run_for(SECOND * 3 / 2);
+    testbed.impair(SLOW, Impairment { loss: 1.0, ..Fault::Slow.impairment() });
+    testbed.run_for(SECOND);
+    assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
+}
+
+#[test]
+fn the_last_complete_replica_stays_for_a_member_that_is_unaware_of_its_lag() {
+    let mut testbed = burst_beside_slow();
+    testbed.crash(WRITER);
+    testbed.run_for(SECOND);
+    assert!(!testbed.endpoint(SLOW).map_status().lagging);
+    drain(&mut testbed, 2);
+    assert!(testbed.run_until(200 * SECOND, |it| !it.is_running(2)));
+    assert_eq!(keys(&testbed, SLOW), 100);
+}
+
 #[test]
 fn writes_that_wait_at_a_slow_writer_make_no_replica_stale() {
     let mut testbed = local(4, 1);
@@ -121,6 +154,10 @@ fn the_last_complete_replica_also_stays_for_a_member_that_is_briefly_silent() {
 #[test]
 fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
     let mut testbed = write_beside_slow(local(3, 1));
+    // With a long queue, the link does not drop the announcements of the leaves. Without them, the
+    // slow node would stay stale for another reason: it would see its whole cluster fail.
+    let link = Some(Bottleneck { rate: 256e3, queue: SECOND });
+    testbed.impair(SLOW, Impairment { downlink: link, uplink: link, ..Impairment::default() });
     testbed.leave(WRITER);
     testbed.leave(2);
     assert!(testbed.run_until(6 * SECOND, |it| !it.is_running(2)));

@@ -214,8 +214,8 @@ impl Services {
             Frame::Extension(Extension::MapPoll { watermark, is_survey }) => {
                 self.map.on_poll(cx, from, watermark, is_survey)
             }
-            Frame::Extension(Extension::MapReport { have, replica, is_survey }) => {
-                self.map.on_report(cx.now, from, have, replica, is_survey)
+            Frame::Extension(Extension::MapReport { report, is_survey }) => {
+                self.map.on_report(cx.now, from, report, is_survey)
             }
             Frame::Extension(relayed) => {
                 return relay::receive(cx, &mut self.broadcast, &mut self.map, from, relayed);

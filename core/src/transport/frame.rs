@@ -108,11 +108,21 @@ pub(crate) enum Extension {
     /// Announces the sender's writes to the map, and asks for a `MapReport`. A poll is a *survey* if
     /// its sender is leaving.
     MapPoll { watermark: Watermark, is_survey: bool },
-    /// Answers a `MapPoll`. The sender has the first `have` writes of the receiver.
-    MapReport { have: u64, replica: ReplicaState, is_survey: bool },
+    /// Answers a `MapPoll`.
+    MapReport { report: MapReport, is_survey: bool },
 }
 
 /// What a member reports about its replica of the map.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) struct MapReport {
+    /// The member has the first `have` writes of the polling node.
+    pub(crate) have: u64,
+    /// The number of all other writes that the member has seen.
+    pub(crate) others: u64,
+    pub(crate) replica: ReplicaState,
+}
+
+/// How a member judges its own replica.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum ReplicaState {
     Complete,

@@ -84,7 +84,9 @@ use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::unstable::Watermark;
 use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::transport::frame::{Extension, Frame, Receipt, ReplicaState, WritesAck, WritesAsk};
+use crate::transport::frame::{
+    Extension, Frame, MapReport, Receipt, ReplicaState, WritesAck, WritesAsk,
+};
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
@@ -370,24 +372,23 @@ impl MapService {
         } else {
             ReplicaState::CatchingUp
         };
-        let have = self.machine().replica().seen().prefix(watermark.writer);
-        cx.send(&[from], Frame::Extension(Extension::MapReport { have, replica, is_survey }));
+        let seen = self.machine().replica().seen();
+        let have = seen.prefix(watermark.writer);
+        let report = MapReport { have, others: seen.beyond_prefix(watermark.writer), replica };
+        cx.send(&[from], Frame::Extension(Extension::MapReport { report, is_survey }));
     }
 
     pub(super) fn on_report(
         &mut self,
         now: Duration,
         from: SocketPeer,
-        have: u64,
-        replica: ReplicaState,
+        report: MapReport,
         is_survey: bool,
     ) {
-        self.polling.on_report(from, have, replica);
+        self.polling.on_report(from, report.have, report.replica);
         if is_survey {
-            let lacks_writes = replica == ReplicaState::Complete && have < self.writes();
-            let is_behind = lacks_writes && self.polling.deadline().is_some();
-            self.succession
-                .on_report(from, if is_behind { ReplicaState::CatchingUp } else { replica });
+            let may_be_skipped = report.have < self.writes() && self.polling.deadline().is_some();
+            self.succession.on_report(from, report, may_be_skipped);
         } else {
             self.succession.on_busy_writer(now);
         }
@@ -666,6 +667,7 @@ impl Service for MapService {
 
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.confirmations.flush(cx, self.writes());
+        self.polling.flush(cx.now, self.writes());
         self.succession.begin(cx.view, &self.protocol.machine);
     }
 

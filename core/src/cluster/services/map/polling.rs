@@ -10,6 +10,8 @@
 //!         but no more than some member has acknowledged       ▷ The writer itself may be slow
 //!   if it has written enough since it last polled all members then send(POLL, due) to all members
 //!   else send(POLL, due) to the members that lacked a write at their latest poll
+//! while the node flushes before it leaves
+//!   poll every FLUSHING, and count all its writes as old enough  ▷ A saturated link drops many polls
 //! when the node leaves while it polls
 //!   send(POLL, all its writes) to all members
 //! ```
@@ -32,6 +34,9 @@ use crate::transport::frame::{Extension, Frame, ReplicaState};
 /// A member is skipped only when far more than that waits for it.
 const BUSY: u32 = 8;
 
+/// The longest time between two polls of a leaving writer.
+const FLUSHING: Duration = Duration::from_millis(100);
+
 #[derive(Default)]
 pub(super) struct Polling {
     /// The bytes that this node has written since it last polled all members.
@@ -40,6 +45,7 @@ pub(super) struct Polling {
     written: [u64; LAG_PERIODS],
     members: BTreeMap<SocketPeer, Progress<SocketPeer>>,
     next_round: Option<Duration>,
+    is_flushing: bool,
 }
 
 impl Polling {
@@ -99,9 +105,17 @@ impl Polling {
         if !to.is_empty() {
             let watermark = Watermark { writer: next.writer, due, written };
             cx.send(&to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
-            self.next_round = Some(cx.now + view.config.gossip_interval);
+            let interval = view.config.gossip_interval;
+            let interval = if self.is_flushing { interval.min(FLUSHING) } else { interval };
+            self.next_round = Some(cx.now + interval);
         }
         Some(self.members.values().copied().collect())
+    }
+
+    pub(super) fn flush(&mut self, now: Duration, written: u64) {
+        self.is_flushing = true;
+        self.written.fill(written);
+        self.next_round = self.next_round.map(|at| at.min(now + FLUSHING));
     }
 
     /// Declares all writes due, since no further poll will tell a skipped member of its lag.

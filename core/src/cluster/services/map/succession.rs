@@ -11,6 +11,9 @@
 //! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
 //! rely on the other.
 //!
+//! A replica may not know of its lag, since polls can be lost, and a writer can crash. So a replica
+//! also counts as catching up until it has seen as many writes as the leaving node had.
+//!
 //! Only a busy writer leaves a replica behind. After such writes, a silent member counts as catching
 //! up until it answers or is declared failed. At other times, the node waits for it only briefly.
 
@@ -25,7 +28,7 @@ use crate::cluster::Capability;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::unstable::Watermark;
-use crate::transport::frame::{Extension, Frame, ReplicaState};
+use crate::transport::frame::{Extension, Frame, MapReport, ReplicaState};
 
 /// The maximum number of members that are asked in one round.
 const ASKED: usize = 32;
@@ -53,6 +56,8 @@ struct Survey {
     /// The live members, each with its latest answer.
     replicas: BTreeMap<SocketPeer, Option<ReplicaState>>,
     rounds: usize,
+    /// The number of other nodes' writes that this node had seen when the survey began.
+    others: u64,
     follows_busy_writer: bool,
     next_round: Duration,
     /// When the survey began, or a member last fetched from this node.
@@ -99,6 +104,7 @@ impl Succession {
             self.survey = Some(Survey {
                 replicas,
                 rounds: 0,
+                others: map.replica().seen().beyond_prefix(map.next_dot().writer),
                 follows_busy_writer: self.busy_at.is_some_and(|at| view.now < at + LONGEST),
                 next_round: view.now,
                 progressed_at: view.now,
@@ -146,10 +152,15 @@ impl Succession {
         }
     }
 
-    pub(super) fn on_report(&mut self, from: SocketPeer, replica: ReplicaState) {
-        if let Some(survey) = &mut self.survey {
-            survey.replicas.entry(from).and_modify(|it| *it = Some(replica));
-        }
+    /// `may_be_skipped` tells whether this node, as a busy writer, may have left the member behind.
+    pub(super) fn on_report(&mut self, from: SocketPeer, report: MapReport, may_be_skipped: bool) {
+        let Some(survey) = &mut self.survey else { return };
+        let is_behind = may_be_skipped || report.others < survey.others;
+        let replica = match report.replica {
+            ReplicaState::Complete if is_behind => ReplicaState::CatchingUp,
+            reported => reported,
+        };
+        survey.replicas.entry(from).and_modify(|it| *it = Some(replica));
     }
 
     pub(super) fn on_busy_writer(&mut self, now: Duration) {
