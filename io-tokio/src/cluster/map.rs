@@ -35,7 +35,7 @@ use std::{iter, vec};
 use bytes::Bytes;
 pub use rumormill_core::cluster::map::*;
 
-pub use self::typed::{DecodeError, Decoded, TypedMap};
+pub use self::typed::{DecodeError, Decoded, TypedItem, TypedMap};
 pub use self::watch::Watch;
 pub use self::writing::{ConfirmedWrite, PendingWrite};
 use super::{Cluster, NotReady, Stale};

@@ -427,6 +427,26 @@ async fn a_typed_view_reads_json_and_names_the_key_of_other_values() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_typed_watch_tells_the_owner_even_of_a_value_of_another_type() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(15)).await?;
+    let mut watch = a.map().typed::<u16>().watch_items("");
+    assert!(matches!(watch.next().await, Some(Change::EndOfSnapshot)));
+    let mut next = async || match watch.next().await {
+        Some(Change::Put(item)) => (item.owner, item.value.ok()),
+        other => panic!("expected a put, not {other:?}"),
+    };
+    b.map().put("port", "80").ephemeral().await?;
+    assert_eq!(next().await, (Some(b.id()), Some(80)));
+    a.map().put("port", "80").ephemeral().await?;
+    assert_eq!(next().await, (Some(a.id()), Some(80)));
+    a.map().put("port", "http").ephemeral().await?;
+    assert_eq!(next().await, (Some(a.id()), None));
+    a.map().put("port", "443").await?;
+    assert_eq!(next().await, (None, Some(443)));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_expired_entry_that_no_longer_fits_is_reported_and_put_again_when_it_does() -> Result {
     let network = MemoryNetwork::new(11);
     let small = |capacity| {

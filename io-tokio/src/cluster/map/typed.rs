@@ -2,7 +2,9 @@
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::time::Duration;
 
+use rumormill_core::SocketPeer;
 use rumormill_core::cluster::map::{Item, Write, WriteError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -20,6 +22,20 @@ pub struct TypedMap<T> {
 
 /// A key, and its value decoded as a `T`. Decoding can fail, since any member may write any bytes.
 pub type Decoded<T> = (String, Result<T, DecodeError>);
+
+/// An [`Item`] whose value is decoded as a `T`.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct TypedItem<T> {
+    /// The key.
+    pub key: String,
+    /// The value. Decoding can fail, since any member may write any bytes.
+    pub value: Result<T, DecodeError>,
+    /// For an [ephemeral](PendingWrite::ephemeral) entry, the member that has written it.
+    pub owner: Option<SocketPeer>,
+    /// When the value was written; see [`Item::timestamp`].
+    pub timestamp: Duration,
+}
 
 /// A value is not the JSON of the expected type.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +82,21 @@ impl<T: DeserializeOwned> TypedMap<T> {
     /// As [`Map::watch`].
     pub fn watch(&self, prefix: &str) -> Watch<Decoded<T>> {
         Watch::new(&self.map.cluster.shared, prefix, decode)
+    }
+
+    /// As [`watch`](Self::watch), but also yields each entry's owner and timestamp.
+    pub fn watch_items(&self, prefix: &str) -> Watch<TypedItem<T>> {
+        Watch::new(&self.map.cluster.shared, prefix, TypedItem::from)
+    }
+}
+
+/// Decodes a result of [`Map::item`] or [`Map::list`].
+impl<T: DeserializeOwned> From<Item> for TypedItem<T> {
+    fn from(item: Item) -> Self {
+        let owner = item.owner();
+        let timestamp = item.timestamp();
+        let (key, value) = decode(item);
+        Self { key, value, owner, timestamp }
     }
 }
 
