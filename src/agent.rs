@@ -18,6 +18,8 @@
 //!
 //! Both run as tasks of the current runtime until the node stops, even if their handles are dropped. They do not keep
 //! the node running, and take no events away from the application.
+//!
+//! An application with an HTTP server of its own can serve the text of [`render_metrics`] instead.
 
 #[cfg(unix)]
 mod control;
@@ -39,6 +41,7 @@ pub use control::{
     ControlSocket, serve_control_socket, serve_control_socket_in, socket::SocketError,
 };
 pub use http::guard::{InvalidToken, Token};
+pub use http::metrics::{METRICS_CONTENT_TYPE, render_metrics};
 pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_http};
 #[doc(hidden)]
 pub use service::DROPPED_LOG_LINES;

@@ -12,7 +12,7 @@ mod https;
 mod map;
 mod members;
 mod messages;
-mod metrics;
+pub(super) mod metrics;
 mod monitoring;
 mod problem;
 mod queries;

@@ -208,7 +208,7 @@ fn description() -> Response {
 }
 
 fn metrics(service: &Service) -> Response {
-    content("text/plain; version=0.0.4; charset=utf-8", metrics::of(&service.status()))
+    content(metrics::METRICS_CONTENT_TYPE, metrics::of(&service.status()))
 }
 
 fn refused(refusal: Refusal, access: Access) -> Response {

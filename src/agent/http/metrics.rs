@@ -10,9 +10,32 @@ use crate::agent::protocol::status::{
     Certificate, Certificates, Protocol, Services, State, Status,
 };
 use crate::agent::protocol::text::escape;
-use crate::cluster::Connections;
+use crate::agent::service::Service;
 use crate::cluster::map::MapStatus;
-use crate::node::Counters;
+use crate::cluster::{Cluster, Connections};
+use crate::driver::Counters;
+
+/// The `Content-Type` of the text that [`render_metrics`] returns.
+pub const METRICS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+
+/// Renders the node's metrics in the Prometheus text format, for an application's own HTTP server.
+///
+/// These are the metrics that [`serve_http`](crate::agent::serve_http) offers at `/metrics`, except
+/// for those of that server's certificate. All names begin with `rumormill_`, and the text ends
+/// with a newline, so you can append the metrics of your application.
+///
+/// ```
+/// use rumormill::{Cluster, agent};
+///
+/// fn scrape(cluster: &Cluster, orders: u64) -> String {
+///     agent::render_metrics(cluster) + &format!("shop_orders_total {orders}\n")
+/// }
+/// ```
+#[must_use]
+#[doc(alias = "prometheus")]
+pub fn render_metrics(cluster: &Cluster) -> String {
+    of(&Service::new(cluster).status())
+}
 
 /// The text of the response, to which metric families are appended.
 #[derive(Default)]

@@ -47,6 +47,8 @@ fn an_application_is_operated_like_the_command() -> Result {
     seed.wait_for_stdout(": by HTTP");
     assert_eq!(get(&site, "/ready").0, 200);
     assert!(get(&site, "/metrics").2.contains("\nrumormill_sent_messages_total 2\n"));
+    let rendered = agent::render_metrics(&cluster);
+    assert!(rendered.contains("\nrumormill_sent_messages_total 2\n") && rendered.ends_with('\n'));
 
     let mut watcher = nodes.start(&["events", "--node", &at]);
     watcher.wait_for_stderr("listening to");
