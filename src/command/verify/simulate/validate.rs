@@ -88,7 +88,7 @@ impl Report {
              Figures that are published, or that independent programs have computed, beside those of many \
              random runs of the\nmachines. This command writes the page:\n\n\
              ```sh\ncargo run --release -- simulate --validate{quick} --seed {} --out docs/appendix\n```\n\n\
-             *no.* is the number of the figure in the project's list of known figures. The column *of* names the \
+             *no.* is the label by which other pages cite the figure. The column *of* names the \
              source:\n\n\
              - *exact*: computed from the definitions;\n\
              - *N runs*: the mean of N runs of another program, with a standard error of its own;\n\

@@ -370,6 +370,6 @@ fn secrecy_modes() -> impl TypedValueParser<Value = ForwardSecrecy> {
     variants([
         ("off", "Never; a handshake takes one round trip instead of two"),
         ("prefer", "With each peer that offers it"),
-        ("require", "Refuse other peers, such as releases up to 0.1.1"),
+        ("require", "Refuse peers that do not offer it"),
     ])
 }
