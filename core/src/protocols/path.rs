@@ -213,6 +213,7 @@ impl<T: Copy + Default> SendBuffer<T> {
             self.in_flight += chunk.size();
             self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
         }
+        debug_assert!(self.flight.len() as u64 <= WINDOW);
         self.with_serial(Some(data))
     }
 
@@ -243,6 +244,7 @@ impl<T: Copy + Default> SendBuffer<T> {
 
     fn transmit(&mut self, index: usize, at: T) -> Transmission {
         let sent = &mut self.flight[index];
+        debug_assert!(sent.state != State::Acknowledged);
         if sent.state == State::Lost {
             self.in_flight += sent.chunk.size();
             self.lost -= 1;
@@ -294,6 +296,7 @@ impl<T: Copy + Default> SendBuffer<T> {
         while self.flight.pop_front_if(|sent| sent.state == State::Acknowledged).is_some() {
             self.floor += 1;
         }
+        debug_assert_eq!(self.flight.is_empty(), self.in_flight == 0 && self.lost == 0);
         if ack.echo >= self.overtaken.0 {
             // An acknowledgement with the maximum number of ranges may be truncated, so it says
             // nothing about chunks beyond its last range.
@@ -354,6 +357,11 @@ impl<T: Copy + Default> SendBuffer<T> {
     /// Schedules a probe, or abandons all chunks after `most` probes in a row. Returns whether it
     /// gave up.
     pub fn on_probe_timeout(&mut self, most: u8) -> bool {
+        debug_assert_eq!(
+            self.in_flight,
+            self.chunks(State::InFlight).map(Chunk::size).sum::<usize>()
+        );
+        debug_assert_eq!(self.lost, self.chunks(State::Lost).count());
         self.timeouts += 1;
         self.probe = Some(Probe::Chunk);
         let gives_up = self.timeouts > most;
@@ -361,6 +369,10 @@ impl<T: Copy + Default> SendBuffer<T> {
             self.abandon();
         }
         gives_up
+    }
+
+    fn chunks(&self, state: State) -> impl Iterator<Item = &Chunk> {
+        self.flight.iter().filter(move |sent| sent.state == state).map(|sent| &sent.chunk)
     }
 
     /// If the path has turned out to drop large datagrams, returns the length of the longest
@@ -472,6 +484,7 @@ impl ReceiveBuffer {
         let chunk = self.chunks.remove(&self.next)?;
         self.next += 1;
         self.buffered -= chunk.size();
+        debug_assert_eq!(self.chunks.is_empty(), self.buffered == 0);
         Some(chunk)
     }
 

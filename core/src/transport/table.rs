@@ -10,6 +10,8 @@
 //! A path is *open* once the peer is known to support paths. A *hello* asks the peer about that
 //! support.
 
+mod invariants;
+
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -541,6 +543,7 @@ impl Paths {
         if self.watched.len() < self.watched.capacity() / 4 {
             self.watched.shrink_to_fit();
         }
+        self.debug_assert_totals();
     }
 
     /// The number of paths that wait for a flush.

@@ -53,4 +53,13 @@ pub(crate) fn with<T>(bug: &'static list::Bug, act: impl FnOnce() -> T) -> T {
     act()
 }
 
+// A seeded bug must be caught by a property, and not panic before that. So the copies have no debug
+// assertions, whatever the profile.
+macro_rules! debug_assert {
+    ($($ignored:tt)*) => {};
+}
+macro_rules! debug_assert_eq {
+    ($($ignored:tt)*) => {};
+}
+
 include!(concat!(env!("OUT_DIR"), "/bugs.rs"));

@@ -92,7 +92,10 @@ impl EventQueue {
     }
 
     fn pop_front(&mut self) -> Option<Event> {
-        self.events.pop_front().inspect(|event| self.bytes -= size(event))
+        let event = self.events.pop_front()?;
+        self.bytes -= size(&event);
+        debug_assert_eq!(self.events.is_empty(), self.bytes == 0);
+        Some(event)
     }
 
     /// Records dropped messages. A sender's sequence numbers have no gaps, so they form one range.

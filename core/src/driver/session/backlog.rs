@@ -63,8 +63,10 @@ impl Backlog {
         queue.bytes -= bytes;
         let taken = queue.frames.drain(..count).collect();
         if queue.frames.is_empty() {
+            debug_assert_eq!(queue.bytes, 0);
             self.queues.remove(&to);
         }
+        debug_assert!(!self.queues.is_empty() || self.bytes == 0);
         taken
     }
 

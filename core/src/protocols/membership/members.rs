@@ -303,6 +303,7 @@ impl<P: Peer> Members<P> {
         if are_alive {
             return Vec::new();
         }
+        self.debug_assert_totals();
         let mut failed = Vec::new();
         let mut is_over = false;
         for member in self.list.iter_mut().filter(|member| member.state != State::Alive) {
@@ -326,6 +327,21 @@ impl<P: Peer> Members<P> {
             self.forget(|member| member.age >= settings.remember);
         }
         failed
+    }
+
+    fn debug_assert_totals(&self) {
+        debug_assert_eq!(self.live, self.count(State::is_live));
+        debug_assert_eq!(self.suspected, self.count(|it| matches!(it, State::Suspected { .. })));
+        debug_assert_eq!(self.failed, self.count(|state| state == State::Failed));
+        debug_assert_eq!(
+            self.digest,
+            self.list.iter().map(Member::digest).fold(0, u32::wrapping_add)
+        );
+        debug_assert!(self.list.iter().map(|member| &member.peer).eq(&self.peers));
+    }
+
+    fn count(&self, is_counted: impl Fn(State) -> bool) -> u32 {
+        self.list.iter().filter(|member| is_counted(member.state)).count() as u32
     }
 
     /// The suspicions that are at least halfway to their timeout.
@@ -361,7 +377,7 @@ impl<P: Peer> Members<P> {
         self.peers.clear();
         self.peers.extend(self.list.iter().map(|member| member.peer));
         self.by_address.rebuild(&self.peers);
-        self.failed = self.list.iter().filter(|it| it.state == State::Failed).count() as u32;
+        self.failed = self.count(|state| state == State::Failed);
     }
 
     /// Records whether a probe of `peer` was acknowledged directly. Returns whether it has just

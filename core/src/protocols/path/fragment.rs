@@ -328,6 +328,10 @@ impl Outgoing {
             self.ahead = self.ahead.saturating_sub(1);
             self.offset = 0;
         }
+        debug_assert!(!self.frames.is_empty() || self.bytes == 0);
+        debug_assert!(self.paced + self.requests <= self.bytes);
+        debug_assert!(self.urgent_bytes() <= self.bytes);
+        debug_assert!(self.ahead <= self.frames.len());
     }
 }
 

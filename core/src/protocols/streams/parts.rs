@@ -84,6 +84,7 @@ impl Parts {
         if let Some(empty) = self.blocks.pop_front_if(|first| first.is_empty()) {
             self.spare = empty;
         }
+        debug_assert_eq!(self.blocks.is_empty(), self.len == 0);
     }
 
     /// Drops the latest segment, if there is one.
@@ -91,6 +92,7 @@ impl Parts {
         let dropped = self.blocks.back_mut().and_then(VecDeque::pop_back);
         self.len -= usize::from(dropped.is_some());
         self.blocks.pop_back_if(|last| last.is_empty());
+        debug_assert_eq!(self.blocks.is_empty(), self.len == 0);
     }
 
     /// Frees unused capacity.

@@ -27,6 +27,7 @@ impl Early {
         loop {
             let first = self.by_number.first_entry().filter(|it| *it.key() <= next)?.remove();
             self.bytes -= first.size();
+            debug_assert_eq!(self.by_number.is_empty(), self.bytes == 0);
             if first.head.number == next {
                 return Some(first);
             }

@@ -207,6 +207,8 @@ impl<P: Peer> Inbox<P> {
         let first = self.queue.front_mut().filter(|_| !is_whole).and_then(|it| it.0.split_first());
         let entry = first.map(Deliveries::from).or_else(|| self.pop_entry(pool))?;
         self.bytes -= entry.size();
+        debug_assert_eq!(self.queue.is_empty(), self.bytes == 0);
+        debug_assert!(self.pinned <= self.queue.len());
         self.unread = 0;
         if self.has_caught_up(pool, settings) {
             self.allowance = 0;

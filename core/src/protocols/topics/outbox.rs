@@ -195,6 +195,9 @@ impl Outbox {
         self.kept.pop_front_if(|(head, _)| head.number == number);
         self.first = number + logged.gap.count;
         self.bytes -= logged.size;
+        debug_assert_eq!(self.log.is_empty(), self.bytes == 0);
+        debug_assert!(!self.log.is_empty() || self.first == self.next);
+        debug_assert!(self.kept.len() <= self.log.len());
         Some((number, logged.ticket))
     }
 

@@ -88,6 +88,7 @@ impl Pool {
             self.bytes -= size;
         }
         if self.bytes == 0 {
+            debug_assert!(self.sharers.is_empty());
             self.latest = 0;
             self.drained = 0;
         }

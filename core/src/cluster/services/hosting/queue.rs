@@ -50,6 +50,7 @@ impl<T> ByteQueue<T> {
     pub(super) fn pop_with_length(&mut self) -> Option<(T, usize)> {
         let (item, length) = self.items.pop_front()?;
         self.bytes -= length + OVERHEAD;
+        debug_assert_eq!(self.items.is_empty(), self.bytes == 0);
         Some((item, length))
     }
 }
