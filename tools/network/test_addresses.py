@@ -164,6 +164,37 @@ class Addresses(unittest.TestCase):
         self.assertEqual([host.output().count(it) for it in ["theirs", "its own"]], [1, 0])
         self.assertNotIn("same name", host.log())
 
+    def boot_before_dhcp(self, flags: str) -> None:
+        """The third node starts while its host has only an address that leads to no seed."""
+        self.add_second_network()
+        self.start_others(flags)
+        host = self.hosts[2]
+        host.shell("ip -4 address flush dev eth0")
+        host.start(f"--bind=0.0.0.0:7101 {JOIN} {flags}")
+        until(lambda: host.members() == ["192.168.7.3:7101"], "it has the wrong address")
+        host.shell("ip address add 10.9.0.3/24 dev eth0")
+        self.assert_third_is_at("10.9.0.3:7101")
+        self.assertEqual(host.log().count("address has changed"), 1)
+
+    def test_a_node_moves_when_a_route_to_its_seeds_appears(self) -> None:
+        self.boot_before_dhcp("")
+
+    def test_a_node_moves_when_a_route_to_its_seeds_appears_over_tcp(self) -> None:
+        self.boot_before_dhcp("--transport=tcp")
+
+    def test_a_node_waits_for_other_names_than_that_of_its_host(self) -> None:
+        self.add_second_network()
+        self.start_others()
+        host = self.hosts[2]
+        names = host.folder / "hosts"
+        names.write_text("127.0.1.1 own\n")
+        script = f'mount --bind {names} /etc/hosts && exec "$@"'
+        host.inside = [*host.inside, "unshare", "--mount", "sh", "-c", script, "sh"]
+        host.start("--bind=0.0.0.0:7101 --join=own:7101 --join=seed:7101")
+        until(lambda: "cannot join through seed" in host.log(), "the first lookup has failed")
+        names.write_text("127.0.1.1 own\n10.9.0.1 seed\n")
+        self.assert_third_is_at("10.9.0.3:7101")
+
     def test_a_node_rejoins_although_its_file_has_become_invalid(self) -> None:
         self.start_others()
         host, file = self.hosts[2], self.hosts[2].folder / "node.toml"

@@ -580,13 +580,16 @@ impl ClusterBuilder {
             advertise.fixed(bind).is_none()
                 && self.network.interfaces().is_ok_and(|host| advertise.needs_routes(bind, &host))
         };
-        if resolves_first || given.is_some_and(needs_seeds) {
-            let found = resolver.find_any(given, self.effective_timeout()).await;
-            // Without `resolves_first`, ignore a failed lookup. If the node then cannot pick an address, `choose` gives
-            // a better error, which lists the host's addresses.
-            if let (Err((name, error)), true) = (found, resolves_first) {
-                return Err(JoinError::Resolve(name, error));
-            }
+        let limit = self.effective_timeout();
+        let found = match given {
+            Some(bind) if needs_seeds(bind) => resolver.find_route(bind, limit).await,
+            _ if resolves_first => resolver.find_any(given, limit).await,
+            _ => Ok(()),
+        };
+        // Without `resolves_first`, ignore a failed lookup. If the node then cannot pick an address, `choose` gives
+        // a better error, which lists the host's addresses.
+        if let (Err((name, error)), true) = (found, resolves_first) {
+            return Err(JoinError::Resolve(name, error));
         }
         let seeds = resolver.addresses(given);
         let bind = match (given, advertise) {

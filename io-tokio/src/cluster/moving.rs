@@ -1,4 +1,5 @@
-//! Detects that the host has lost the node's IP address, and finds the address to move to.
+//! Detects that the node's IP address is lost or does not lead to the seeds, and finds the
+//! address to move to.
 
 use std::future::pending;
 use std::net::{IpAddr, SocketAddr};
@@ -38,21 +39,45 @@ impl Cluster {
     /// Waits until the host has [lost](NotReady::AddressLost) this node's address and the settings
     /// select a new one, and returns the new address. If the address is fixed, this never returns.
     ///
+    /// A node that has met no other member also moves if only another address has a route to its
+    /// seeds. That happens if it started before DHCP, when only a container bridge had an address.
+    ///
     /// The address is part of a node's identity. So to move, [leave](Self::leave), and start a node with the same
     /// settings that [succeeds](super::ClusterBuilder::successor_of) this one.
     pub async fn moved(&self) -> IpAddr {
         let Some((advertise, bind)) = &self.shared.choice else { return pending().await };
+        let mut has_met_member = false;
         loop {
-            if let Err(NotReady::AddressLost(_)) = self.readiness()
-                && let Some(ip) = self.successor(advertise, *bind)
-            {
+            has_met_member = has_met_member || self.members().iter().any(|it| it.id() != self.id());
+            let target = match self.readiness() {
+                Err(NotReady::AddressLost(_)) => self.successor(advertise, *bind),
+                _ if has_met_member => None,
+                _ => self.address_towards_seeds(advertise, *bind),
+            };
+            if let Some(ip) = target {
                 return ip;
             }
             self.shared.runtime.sleep(INTERVAL).await;
         }
     }
 
-    /// The address to move to, or `None` if there is none yet.
+    /// The address that leads to the seeds, if the node's own address leads to none of them.
+    ///
+    /// The restarted node must choose this same address, or it would move for ever. So only the
+    /// seeds count here, and a loopback address never does: a host with one other address chooses
+    /// that address without resolving its seeds.
+    fn address_towards_seeds(&self, advertise: &Advertise, bind: SocketAddr) -> Option<IpAddr> {
+        let network = &self.shared.network;
+        let seeds = self.shared.lock().seeds.addresses.clone();
+        let routes = routes(network, bind, &seeds);
+        if routes.is_empty() || routes.contains(&self.address().ip()) {
+            return None;
+        }
+        let ip = advertise.choose(bind, &network.interfaces().ok()?, &routes).ok()?;
+        (routes.contains(&ip) && !ip.is_loopback()).then_some(ip)
+    }
+
+    /// The replacement for a lost address, or `None` if there is none yet.
     ///
     /// Unless the user named an interface or a subnet, the address must have a route to a peer.
     /// This avoids picking an unrelated address, such as that of a container bridge.

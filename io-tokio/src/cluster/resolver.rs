@@ -10,6 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::shared::{Shared, State};
 use crate::net::addresses::check_seed;
+use crate::net::advertise::routes;
 use crate::net::network::Network;
 use crate::net::seed::Seed;
 
@@ -62,20 +63,42 @@ impl Resolver {
         bind: Option<SocketAddr>,
         limit: Duration,
     ) -> Result<(), (String, io::Error)> {
-        let finding = async {
-            while !self.names.is_empty() {
-                self.resolve(bind, GRACE).await;
-                if !self.addresses(bind).is_empty() {
-                    return;
-                }
-                sleep(FIRST_PAUSE).await;
-            }
-        };
-        if timeout(limit, finding).await.is_ok() || !self.addresses(bind).is_empty() {
+        let has_address = |it: &Self| !it.addresses(bind).is_empty();
+        let _checked_below = timeout(limit, self.resolve_until(bind, has_address)).await;
+        self.require_address(bind)
+    }
+
+    /// Fails with the first name and its error, if there are names and no seed has an address.
+    fn require_address(&mut self, bind: Option<SocketAddr>) -> Result<(), (String, io::Error)> {
+        if self.names.is_empty() || !self.addresses(bind).is_empty() {
             return Ok(());
         }
         let Name { text, error, .. } = self.names.swap_remove(0);
         Err((text, error.unwrap_or_else(|| io::ErrorKind::TimedOut.into())))
+    }
+
+    /// As [`find_any`](Self::find_any), but waits for a seed to which the host has a route. The
+    /// host's own name often resolves at once to a loopback address, which shows no route.
+    pub(super) async fn find_route(
+        &mut self,
+        bind: SocketAddr,
+        limit: Duration,
+    ) -> Result<(), (String, io::Error)> {
+        let has_route =
+            |it: &Self| !routes(&it.network, bind, &it.addresses(Some(bind))).is_empty();
+        let _checked_below = timeout(limit, self.resolve_until(Some(bind), has_route)).await;
+        self.require_address(Some(bind))
+    }
+
+    /// Repeats the lookups until `is_enough` holds, or each name has an address.
+    async fn resolve_until(&mut self, bind: Option<SocketAddr>, is_enough: impl Fn(&Self) -> bool) {
+        loop {
+            self.resolve(bind, GRACE, &is_enough).await;
+            if is_enough(self) || self.names.iter().all(|name| !name.addresses.is_empty()) {
+                return;
+            }
+            sleep(FIRST_PAUSE).await;
+        }
     }
 
     /// Installs this resolver's seeds in the node, and keeps their addresses current.
@@ -92,7 +115,7 @@ impl Resolver {
                 let mut pause = FIRST_PAUSE;
                 loop {
                     let before = self.addresses(bind);
-                    self.resolve(bind, pause).await;
+                    self.resolve(bind, pause, |it| !it.addresses(bind).is_empty()).await;
                     if self.addresses(bind) != before {
                         node.update(|state, now| self.apply(state, now, bind));
                     }
@@ -117,9 +140,14 @@ impl Resolver {
         }
     }
 
-    /// Looks up all names concurrently. Once any seed has an address, waits at most `grace` for
+    /// Looks up all names concurrently. Once `is_enough` holds, waits at most `grace` for
     /// each further result.
-    async fn resolve(&mut self, bind: Option<SocketAddr>, grace: Duration) {
+    async fn resolve(
+        &mut self,
+        bind: Option<SocketAddr>,
+        grace: Duration,
+        is_enough: impl Fn(&Self) -> bool,
+    ) {
         let mut lookups = JoinSet::new();
         for (index, name) in self.names.iter().enumerate() {
             let network = self.network.clone();
@@ -127,7 +155,7 @@ impl Resolver {
             lookups.spawn(async move { (index, network.resolve(text).await) });
         }
         loop {
-            let limit = if self.addresses(bind).is_empty() { Duration::MAX } else { grace };
+            let limit = if is_enough(self) { grace } else { Duration::MAX };
             let Ok(Some(Ok((index, found)))) = timeout(limit, lookups.join_next()).await else {
                 return;
             };
@@ -160,4 +188,34 @@ impl Name {
 
 fn is_usable(address: SocketAddr, bind: Option<SocketAddr>) -> bool {
     bind.is_none_or(|bind| check_seed(address, bind).is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::cluster::MemoryNetwork;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_own_name_of_the_host_does_not_end_the_wait_for_a_route() {
+        for (names, seconds) in [
+            (&["own:1"][..], 0),
+            (&["own:1", "late:1"], 3),
+            (&["own:1", "late:1", "never:1"], 3),
+            (&["own:1", "never:1"], 10),
+        ] {
+            let network = MemoryNetwork::new(1);
+            network.set_name("own:1", [([127, 0, 1, 1], 1).into()]);
+            let seeds = names.iter().map(|&name| Seed::Name(name.into())).collect();
+            let mut resolver = Resolver::new(seeds, Network::Memory(network.clone()));
+            tokio::spawn(async move {
+                sleep(Duration::from_millis(2500)).await;
+                network.set_name("late:1", [([127, 0, 0, 1], 2).into()]);
+            });
+            let begun = Instant::now();
+            resolver.find_route(([0; 4], 1).into(), Duration::from_secs(10)).await.expect("a seed");
+            assert_eq!(begun.elapsed().as_secs(), seconds, "{names:?}");
+        }
+    }
 }
