@@ -4,6 +4,9 @@
 //! whose list is missing. Accidentally dropping a list from the file would therefore split the
 //! cluster. To prevent that, a reload keeps that CA's earlier list.
 //!
+//! A CA may divide its list into *partitions*, each with its own distribution point (RFC 5280,
+//! 5.2.5). A missing partition is kept in the same way.
+//!
 //! An intermediate CA in the CA file is a trust anchor, and stays trusted without its issuer's list.
 
 use std::collections::BTreeSet;
@@ -23,7 +26,8 @@ type List = Arc<CertRevocationList<'static>>;
 #[derive(Clone, Default, Debug)]
 pub(super) struct RevocationLists {
     in_file: Vec<List>,
-    /// The lists from earlier files, for the CAs that have no list in the current file.
+    /// The lists from earlier files that no later list has replaced, newest first. webpki uses the
+    /// first list that covers a certificate.
     kept: Vec<List>,
 }
 
@@ -32,15 +36,16 @@ impl RevocationLists {
         Ok(Self { in_file: read_crls(path)?.into_iter().map(Arc::new).collect(), kept: Vec::new() })
     }
 
-    /// Keeps the `earlier` lists of the CAs that have no list here. `removed` has the subjects of
+    /// Keeps the `earlier` lists that no list here replaces. `removed` has the subjects of
     /// the CAs whose lists are no longer needed.
     pub(super) fn keep_missing(&mut self, earlier: &Self, removed: &[&[u8]]) {
         if self.in_file.is_empty() {
             return;
         }
-        let is_missing = |ca: &[u8]| !has_issuer(self.iter(), ca) && !removed.contains(&ca);
-        let missing: Vec<_> =
-            earlier.iter().filter(|it| is_missing(it.issuer())).cloned().collect();
+        let is_missing = |old: &List| {
+            !self.iter().any(|new| replaces(new, old)) && !removed.contains(&old.issuer())
+        };
+        let missing: Vec<_> = earlier.iter().filter(|it| is_missing(it)).cloned().collect();
         self.kept.extend(missing);
     }
 
@@ -76,15 +81,27 @@ impl RevocationLists {
                 }
                 false => "whose certificates are therefore refused",
             };
-            format!("{}, {effect}", describe_ca(ca))
+            let part = if has_issuer(&self.in_file, ca) { "a partition of " } else { "" };
+            format!("{part}{}, {effect}", describe_ca(ca))
         };
-        let missing = subjects.iter().filter(|ca| !has_issuer(&self.in_file, ca));
+        let missing = subjects
+            .iter()
+            .filter(|ca| !has_issuer(&self.in_file, ca) || has_issuer(&self.kept, ca));
         let missing = missing.map(describe).reduce(|all, it| format!("{all}, and of {it}"))?;
         let path = path.display();
         Some(format!(
-            "{path} lacks the revocation list of {missing}; put one list of each CA into the file"
+            "{path} lacks the revocation list of {missing}; put one list of each CA into the file, \
+             or all of its partitions"
         ))
     }
+}
+
+/// Whether `new` covers all certificates that `old` covers. A list without a distribution point
+/// covers all certificates of its CA.
+fn replaces(new: &List, old: &List) -> bool {
+    let partition = new.issuing_distribution_point();
+    new.issuer() == old.issuer()
+        && (partition.is_none() || partition == old.issuing_distribution_point())
 }
 
 fn has_issuer<'a>(lists: impl IntoIterator<Item = &'a List>, subject: &[u8]) -> bool {
@@ -114,4 +131,64 @@ fn read_crls(path: &Path) -> Result<Vec<CertRevocationList<'static>>, TlsError> 
         return Err(TlsError::invalid(path, cause));
     }
     Ok(crls)
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{
+        CertificateParams, CertificateRevocationListParams, CrlDistributionPoint,
+        CrlIssuingDistributionPoint, Issuer, KeyIdMethod, KeyPair, date_time_ymd,
+    };
+
+    use super::*;
+
+    const WHOLE: Option<&str> = None;
+    const A: Option<&str> = Some("http://ca.test/a.crl");
+    const B: Option<&str> = Some("http://ca.test/b.crl");
+
+    /// A list with this distribution point. All lists have the same issuer name.
+    fn list(partition: Option<&str>) -> List {
+        let issuer = Issuer::new(CertificateParams::default(), KeyPair::generate().expect("a key"));
+        let parameters = CertificateRevocationListParams {
+            this_update: date_time_ymd(2020, 1, 1),
+            next_update: date_time_ymd(2021, 1, 1),
+            crl_number: 1.into(),
+            issuing_distribution_point: partition.map(|uri| CrlIssuingDistributionPoint {
+                distribution_point: CrlDistributionPoint { uris: vec![uri.into()] },
+                scope: None,
+            }),
+            revoked_certs: Vec::new(),
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        let signed = parameters.signed_by(&issuer).expect("valid parameters");
+        Arc::new(OwnedCertRevocationList::from_der(signed.der()).expect("a valid list").into())
+    }
+
+    #[test]
+    fn a_list_stays_in_force_with_a_warning_until_another_one_covers_its_certificates() {
+        let mut earlier = RevocationLists::default();
+        for (file, kept) in [
+            (&[A, B][..], &[][..]),
+            (&[A], &[B]),
+            (&[A], &[B]),
+            (&[B], &[A]),
+            (&[B, A], &[]),
+            (&[WHOLE], &[]),
+            (&[A], &[WHOLE]),
+            (&[B], &[A, WHOLE]),
+            (&[WHOLE], &[]),
+        ] {
+            let in_file = file.iter().copied().map(list).collect();
+            let mut lists = RevocationLists { in_file, kept: Vec::new() };
+            lists.keep_missing(&earlier, &[]);
+
+            let scope = |it: &List| it.issuing_distribution_point().map(Vec::from);
+            let expected = file.iter().chain(kept).map(|&it| scope(&list(it)));
+            assert!(lists.iter().map(scope).eq(expected), "{file:?} {kept:?}");
+            let warning = lists.warning(Path::new("crl"), &[lists.in_file[0].issuer()].into(), &[]);
+            assert_eq!(warning.is_none(), kept.is_empty(), "{warning:?}");
+            assert!(warning.is_none_or(|it| it.contains("list of a partition of")));
+            earlier = lists;
+        }
+    }
 }
