@@ -15,7 +15,10 @@ pub enum NotSecret {
     /// Other users may read or write the file.
     #[error(
         "{path} is not secret: other users of this host have access to it (mode {mode:03o}); run \
-         `chmod {safe:03o} {path}`, or replace the secret if it may have been read", path = path.display()
+         `chmod {safe:03o} {path}`, or replace the secret if it may have been read. On a read-only mount, set the \
+         mount's file mode to {read_only:04o}, and its group to the node's group (in Kubernetes: defaultMode and fsGroup)",
+        path = path.display(),
+        read_only = safe & 0o444
     )]
     Exposed {
         /// The file.
@@ -80,6 +83,16 @@ fn exposure_of(mode: u32, owner: u32, user: u32) -> Option<(u32, u32)> {
 #[cfg(all(test, unix))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_mode_that_is_advised_for_a_mount_is_accepted() {
+        for (owner, user, advised) in [(0, 1000, 0o440), (1000, 1000, 0o400), (0, 0, 0o400)] {
+            let (mode, safe) = exposure_of(0o644, owner, user).expect("everybody can read it");
+            let error = NotSecret::Exposed { path: "key".into(), mode, safe }.to_string();
+            assert!(error.contains(&format!("mode to 0{advised:o}, and its group")), "{error}");
+            assert_eq!(exposure_of(advised, owner, user), None);
+        }
+    }
 
     #[test]
     fn the_group_may_read_only_what_the_system_provides() {
