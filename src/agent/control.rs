@@ -5,6 +5,7 @@
 //! connection occupies one of a limited number of *slots*.
 
 mod admission;
+mod liveness;
 mod queries;
 mod short_path;
 pub(super) mod socket;

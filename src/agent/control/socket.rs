@@ -1,11 +1,10 @@
 //! The location of control sockets: one per node, in a directory that only its user can open.
 
 use std::env;
-use std::fs::{self, DirBuilder};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,6 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use nix::unistd::geteuid;
 use tokio::net::UnixListener;
 
+use super::liveness::{self, Liveness};
 use super::short_path::ShortPath;
 
 /// The environment variable that names the directory of the sockets.
@@ -49,23 +49,29 @@ fn at(path: &Path) -> impl Fn(io::Error) -> SocketError {
     |error| SocketError::Io(path.into(), error)
 }
 
-/// The socket of this node. Its file is removed when this is dropped.
+/// The socket of this node. Its files are removed when this is dropped.
 pub(super) struct Socket {
     pub(super) listener: UnixListener,
     pub(super) path: PathBuf,
+    /// `None` if the file system has no locks. Clients then probe the socket by connecting.
+    lock: Option<File>,
 }
 
 impl Socket {
     /// Creates the socket of the node with this address, replacing a stale one.
     pub(super) fn open(folder: &Path, node: SocketAddr) -> Result<Self> {
         let path = folder.join(format!("{node}{ENDING}"));
-        Ok(Self { listener: Self::listen(&path)?, path })
+        let listener = Self::listen(&path)?;
+        Ok(Self { listener, lock: liveness::lock(&path).ok(), path })
     }
 
-    /// Recreates the socket if its file was removed, as happens to old files in `/tmp`.
+    /// Recreates the socket or its lock file if it was removed, as happens to old files in `/tmp`.
     pub(super) fn restore(&mut self) -> Result<()> {
         if !self.path.exists() {
             self.listener = Self::listen(&self.path)?;
+        }
+        if self.lock.is_some() && !liveness::lock_path(&self.path).exists() {
+            self.lock = Some(liveness::lock(&self.path).map_err(at(&self.path))?);
         }
         Ok(())
     }
@@ -75,7 +81,7 @@ impl Socket {
         let folder = path.parent().unwrap_or(path);
         DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(at(folder))?;
         check(folder)?;
-        if UnixStream::connect(ShortPath::to(path).map_err(at(path))?.path()).is_ok() {
+        if liveness::probe(path).map_err(at(path))? == Liveness::Live {
             return Err(SocketError::InUse(path.into()));
         }
         // The socket gets its final name only once it listens, so that no client removes it as stale.
@@ -91,8 +97,7 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // Ignore errors, since the directory may already have been removed.
-        let _removed = fs::remove_file(&self.path);
+        liveness::remove(&self.path);
     }
 }
 
@@ -110,13 +115,10 @@ pub fn local_nodes() -> Result<Vec<(SocketAddr, PathBuf)>> {
         let name = path.file_name().and_then(|name| name.to_str());
         let address = name.and_then(|name| name.strip_suffix(ENDING)?.parse().ok());
         let Some(address) = address else { continue };
-        let short = ShortPath::to(&path).map_err(at(&path))?;
-        match UnixStream::connect(short.path()).map_err(|error| error.kind()) {
-            Ok(_) => nodes.push((address, path)),
-            // Nothing listens on this socket, so remove it. Ignore errors, since another client may
-            // have removed it first.
-            Err(ErrorKind::ConnectionRefused) => drop(fs::remove_file(&path)),
-            Err(_) => {}
+        match liveness::probe(&path).map_err(at(&path))? {
+            Liveness::Live => nodes.push((address, path)),
+            Liveness::Stale => liveness::remove(&path),
+            Liveness::Inaccessible => {}
         }
     }
     nodes.sort_unstable();

@@ -1,5 +1,6 @@
 //! The client of the control socket: talks to a running node of this user.
 
+use std::io::{self, ErrorKind};
 use std::mem;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -95,8 +96,10 @@ impl Target {
 
 impl Connection {
     async fn open(node: SocketAddr, path: &Path) -> Result<Self> {
-        let stream = connect_control_socket(path).await;
-        let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
+        let stream = match connect_control_socket(path).await {
+            Err(error) if is_queue_full(node, &error) => return Err(silent(node)),
+            stream => stream.with_context(|| format!("cannot reach the node at {node}"))?,
+        };
         let stream = BufReader::new(stream);
         let used = Instant::now();
         let mut connection = Self { node, path: path.into(), stream, used };
@@ -235,6 +238,13 @@ impl Connection {
 
 fn silent(node: SocketAddr) -> anyhow::Error {
     anyhow!("the node at {node} does not answer; is it stopped?")
+}
+
+/// Whether a connection has failed because the node's accept queue is full. Linux reports that as
+/// `WouldBlock`, and macOS as a refusal by a node that still exists.
+fn is_queue_full(node: SocketAddr, error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::ConnectionRefused)
+        && local_nodes().is_ok_and(|nodes| nodes.iter().any(|(it, _)| *it == node))
 }
 
 /// The node does not understand a request, or the command does not understand its response.
