@@ -10,6 +10,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::status::State;
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
 use crate::cluster::topics::Publish;
@@ -212,8 +213,8 @@ impl Confirmation {
                          `rumormill members forget --failed --force` and lower any --expected-size"
                     }
                     Uncertainty::BelowExpectedSize { .. } => {
-                        "wait for the other members, remove any that `rumormill status` names as absent with \
-                         `rumormill members forget`"
+                        "wait for the other members; if they are gone for good, lower any --expected-size and use \
+                         `rumormill members forget` on those that `rumormill status` names as absent"
                     }
                     _ => "wait for the other members",
                 };
@@ -263,6 +264,10 @@ pub struct Proof {
     pub seconds: f64,
     /// The members whose acknowledgement was requested and is missing.
     pub silent: Vec<String>,
+    /// If the requirement was missed, the states of the `silent` members that the node still knows.
+    /// Releases up to 0.1.4 do not send this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub states: Option<BTreeMap<String, State>>,
     /// The members whose version of rumormill does not support the operation. They are not counted
     /// in `have`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -300,10 +305,25 @@ impl Proof {
         time: Duration,
         failed: u32,
     ) -> Self {
-        let name = |&id: &SocketPeer| {
-            cluster.member(id).map_or_else(|| id.address().to_string(), |it| it.to_string())
+        let is_missed = matches!(outcome, Outcome::Missed(_));
+        let states = is_missed.then(|| Self::states_of(&outcome.reach().silent, cluster, cluster));
+        let name = |&id: &SocketPeer| member_name(cluster, id);
+        Self { failed, states, ..Self::of((cluster.id(), sequence), outcome, time, name) }
+    }
+
+    /// The states in which `observer` sees these members, under the names that `sender` has for them.
+    pub fn states_of(
+        members: &[SocketPeer],
+        sender: &Cluster,
+        observer: &Cluster,
+    ) -> BTreeMap<String, State> {
+        let absent = observer.absent_members();
+        let entry = |&id: &SocketPeer| {
+            let member =
+                observer.member(id).or_else(|| absent.iter().find(|it| it.id() == id).cloned())?;
+            Some((member_name(sender, id), member.state().into()))
         };
-        Self { failed, ..Self::of((cluster.id(), sequence), outcome, time, name) }
+        members.iter().filter_map(entry).collect()
     }
 
     /// The outcome of message number `sequence` of a node.
@@ -335,7 +355,13 @@ impl Proof {
             doubt: (*doubt).into(),
             seconds: time.as_secs_f64(),
             silent,
+            states: None,
             unsupported: Vec::new(),
         }
     }
+}
+
+/// A member as [`Proof::silent`] lists it.
+fn member_name(cluster: &Cluster, id: SocketPeer) -> String {
+    cluster.member(id).map_or_else(|| id.address().to_string(), |it| it.to_string())
 }

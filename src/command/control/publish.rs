@@ -7,20 +7,17 @@ use std::path::PathBuf;
 use anyhow::{Error, Result};
 use clap::Args;
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::confirmation::{Confirmation, Kind};
-use rumormill::agent::protocol::request::{Nothing, Payload, Request, check_length};
-use rumormill::agent::protocol::status::Member;
+use rumormill::agent::protocol::confirmation::Confirmation;
+use rumormill::agent::protocol::request::{Payload, Request, check_length};
 use rumormill::agent::protocol::topics::{Publish, Published};
 use rumormill::cluster::MAX_MESSAGE;
 use rumormill::subject::Subject;
-use serde::Deserialize;
 
 use super::common::local::{Connection, Target, unexpected};
 use super::common::payload;
 use super::common::requirement::{Requirement, outcome};
-use super::members::address;
 use crate::command::Outcome;
-use crate::command::support::confirmation::describe_with_live;
+use crate::command::support::confirmation::describe;
 use crate::command::support::lines::Lines;
 use crate::command::support::numbers::{count, counted};
 use crate::command::support::output::{Output, log_info, log_warn};
@@ -132,13 +129,10 @@ impl Publisher<'_> {
         let Answer::Published(published) = node.send(&request, self.wanted.as_ref()).await? else {
             return Err(unexpected());
         };
-        let is_missed =
-            published.confirmations.iter().any(|it| it.outcome == Kind::Missed && it.of > 0);
-        let live = if is_missed { live_addresses(node).await } else { Vec::new() };
         for proof in &published.confirmations {
             match proof.of {
                 0 => self.output.say(self.no_subscribers() + ", so nothing was sent"),
-                _ => self.output.say(describe_with_live(proof, &live)),
+                _ => self.output.say(describe(proof)),
             }
         }
         self.published.extend(published);
@@ -171,19 +165,4 @@ impl Publisher<'_> {
             ),
         });
     }
-}
-
-/// The addresses of the live members. Empty if the node does not answer, because the outcome of a
-/// publication must be printed in any case.
-async fn live_addresses(node: &mut Connection) -> Vec<String> {
-    #[derive(Deserialize)]
-    struct Listed {
-        members: Vec<Member>,
-    }
-
-    let Ok(Answer::Status(status)) = node.ask::<Listed>(&Request::Status(Nothing {})).await else {
-        return Vec::new();
-    };
-    let live = status.members.iter().filter(|it| it.state.is_live());
-    live.map(|it| address(it).to_owned()).collect()
 }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use rumormill::SocketPeer;
 use rumormill::agent::protocol::confirmation::{Kind, Proof};
+use rumormill::agent::protocol::status::State;
 use rumormill::agent::protocol::text::printable;
 use rumormill::reach::{Millionths, Reach};
 
@@ -16,11 +17,6 @@ const NAMED: usize = 8;
 
 /// The outcome of a message or a write as a sentence.
 pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
-    describe_with_live(proof, &[])
-}
-
-/// Like [`describe`], but never advises to remove a member whose address is in `live`.
-pub(crate) fn describe_with_live(proof: &Proof, live: &[String]) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let &Proof { have, of, doubt, .. } = proof;
         let doubt = Millionths((doubt * 1e6).round() as u32);
@@ -40,7 +36,7 @@ pub(crate) fn describe_with_live(proof: &Proof, live: &[String]) -> impl fmt::Di
                 write!(f, ", and too many others run without --data-dir; silent: {silent}")?;
             }
             Kind::Missed if !proof.unsupported.is_empty() => write!(f, "; silent: {silent}")?,
-            Kind::Missed => write!(f, "; silent: {silent}; {}", explain_miss(&proof.silent, live))?,
+            Kind::Missed => write!(f, "; silent: {silent}{}", explain_miss(proof))?,
         }
         write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))?;
         match &proof.store_error {
@@ -50,33 +46,53 @@ pub(crate) fn describe_with_live(proof: &Proof, live: &[String]) -> impl fmt::Di
     })
 }
 
-/// Says why waiting longer for the `silent` members would not help, and what to do instead.
-fn explain_miss(silent: &[String], live: &[String]) -> String {
-    let is_live = |member: &String| live.iter().any(|it| it == address(member));
-    let (running, others): (Vec<_>, Vec<_>) = silent.iter().cloned().partition(is_live);
-    let unconfirmed = match &running[..] {
-        [] => return explain_absence(silent),
-        [only] => format!("{only} is live, but it or its subscriber did not confirm"),
-        all => format!("{} are live, but they or their subscribers did not confirm", some_of(all)),
+/// Formats clauses that say what has become of each silent member, and what to do about failed ones.
+fn explain_miss(proof: &Proof) -> String {
+    let Some(states) = &proof.states else {
+        return "; `rumormill members` shows which have failed or left".into();
     };
-    match &others[..] {
-        [] => unconfirmed,
-        all => format!("{unconfirmed}; not live: {}; {}", some_of(all), advise_on_failure(all)),
+    let select = |is_wanted: fn(Option<State>) -> bool| -> Vec<String> {
+        proof.silent.iter().filter(|it| is_wanted(states.get(*it).copied())).cloned().collect()
+    };
+    let live = select(|state| state.is_some_and(State::is_live));
+    let left = select(|state| state == Some(State::Left));
+    let unlisted = select(|state| state.is_none());
+    let failed = select(|state| state == Some(State::Failed));
+    [
+        clause(
+            &live,
+            "is live, but has skipped it or not confirmed it",
+            "are live, but have skipped it or not confirmed it",
+        ),
+        clause(&left, "has left", "have left"),
+        clause(
+            &unlisted,
+            "has restarted or is no longer listed",
+            "have restarted or are no longer listed",
+        ),
+        clause(&failed, "has failed", "have failed"),
+        advise_on_failure(&failed),
+    ]
+    .concat()
+}
+
+/// Formats a clause with these members as its subject. Returns an empty string if there are none.
+fn clause(members: &[String], singular: &str, plural: &str) -> String {
+    match members {
+        [] => String::new(),
+        [only] => format!("; {only} {singular}"),
+        all => format!("; {} {plural}", some_of(all)),
     }
 }
 
-fn explain_absence(members: &[String]) -> String {
-    let who = if members.len() == 1 { "this member has" } else { "too many of these members have" };
-    format!("{who} failed, left or skipped it; {}", advise_on_failure(members))
-}
-
 fn advise_on_failure(members: &[String]) -> String {
-    let target = match members {
-        [only] => address(only),
-        _ => "ADDRESS",
-    };
-    let forget = format!("rumormill members forget {}", quoted(target));
-    format!("if a member is listed as failed, restart it, or remove it with `{forget}`")
+    match members {
+        [] => String::new(),
+        [only] => {
+            format!("; restart it, or run `rumormill members forget {}`", quoted(address(only)))
+        }
+        _ => "; restart them, or run `rumormill members forget ADDRESS` for each".into(),
+    }
 }
 
 /// Extracts the address from an entry of [`Proof::silent`], in which a name may follow it.
@@ -131,12 +147,20 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_is_not_advised_for_a_live_member() {
-        let live = ["29".to_owned()];
-        let alone = describe_with_live(&proof(Outcome::Missed, 29), &live).to_string();
-        assert!(alone.ends_with("29 is live, but it or its subscriber did not confirm"), "{alone}");
-        let mixed = describe_with_live(&proof(Outcome::Missed, 28), &live).to_string();
-        assert!(mixed.contains("29 is live") && mixed.ends_with("forget 28`"), "{mixed}");
+    fn a_miss_says_what_each_member_did_and_advises_to_forget_only_failed_ones() {
+        let explain = |have, states: &[(&str, State)]| {
+            let states = Some(states.iter().map(|&(name, state)| (name.into(), state)).collect());
+            explain_miss(&Proof { states, ..proof(Outcome::Missed, have) })
+        };
+        assert_eq!(
+            explain(29, &[("29", State::Suspected)]),
+            "; 29 is live, but has skipped it or not confirmed it"
+        );
+        assert_eq!(
+            explain(26, &[("26", State::Failed), ("27", State::Left), ("28", State::Left)]),
+            "; 27, 28 have left; 29 has restarted or is no longer listed; 26 has failed; \
+             restart it, or run `rumormill members forget 26`"
+        );
     }
 
     #[test]
@@ -144,7 +168,7 @@ mod tests {
         let met = describe(&proof(Outcome::Met, 30)).to_string();
         assert_eq!(met, "30 of 30 members have it after 0.41 s");
         let missed = describe(&proof(Outcome::Missed, 28)).to_string();
-        assert!(missed.contains("silent: 28, 29; too many of these members have failed"));
+        assert!(missed.contains("silent: 28, 29; `rumormill members` shows"));
         let reduced = describe(&Proof { failed: 2, ..proof(Outcome::Met, 30) }).to_string();
         assert!(reduced.ends_with("after 0.41 s; 2 failed members are not counted"));
         let processed =

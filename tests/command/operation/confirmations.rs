@@ -115,6 +115,15 @@ fn a_cluster_of_one_confirms_after_its_start_or_if_that_is_expected() {
 }
 
 #[test]
+fn a_cluster_below_its_expected_size_names_that_setting() {
+    let nodes = Nodes::of("below-expected-size");
+    let (_node, at) = nodes.node(&["--expected-size", "2"]);
+    let refused = nodes.send(&["--node", &at, "--all", "--within", "1s"]);
+    assert_exits_with(&refused, 2, "only 1 of 2 expected members");
+    assert_exits_with(&refused, 2, "lower any --expected-size");
+}
+
+#[test]
 fn nodes_that_have_reached_only_each_other_confirm_nothing() -> Result {
     let (nodes, silent) = (Nodes::of("stranded"), UdpSocket::bind("127.0.0.1:0")?);
     let (_a, stranded) = nodes.node(&["--join", &silent.local_addr()?.to_string()]);

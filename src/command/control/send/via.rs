@@ -53,20 +53,21 @@ impl Client {
         let sent = required.send(&self.cluster, Bytes::copy_from_slice(message)).await;
         let (mut proof, outcome) = sent.map_err(Error::msg)?;
         let share = required.wanted().in_ticks(Duration::from_millis(1))?.share;
+        // A client does not learn of failures, so a second client fetches the current member list.
         if let Outcome::Open(reach) = outcome
-            && self.reachable(&reach).await
+            && let Ok(current) = self.builder.clone().trust_seeds().join().await
+            && reachable(&reach, &current)
                 < required.at_least.map_or(share.of(reach.of), Into::into)
         {
             proof.outcome = Kind::Missed;
+            proof.states = Some(Proof::states_of(&reach.silent, &self.cluster, &current));
         }
         Ok(proof)
     }
+}
 
-    /// How many recipients have the message or can still get it. A client does not learn of
-    /// failures, so a second client joins to fetch the current member list.
-    async fn reachable(&self, reach: &Reach<SocketPeer>) -> u32 {
-        let Ok(current) = self.builder.clone().trust_seeds().join().await else { return reach.of };
-        let is_gone = |id: &&SocketPeer| !current.member(**id).is_some_and(|it| it.is_live());
-        reach.of - reach.silent.iter().filter(is_gone).count() as u32
-    }
+/// How many recipients have the message or can still get it, by the member list of `current`.
+fn reachable(reach: &Reach<SocketPeer>, current: &Cluster) -> u32 {
+    let is_gone = |id: &&SocketPeer| !current.member(**id).is_some_and(|it| it.is_live());
+    reach.of - reach.silent.iter().filter(is_gone).count() as u32
 }
