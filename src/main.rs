@@ -1,5 +1,5 @@
 //! The command `rumormill`.
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 #![cfg_attr(
     not(all(unix, feature = "command")),
     allow(dead_code, reason = "shared modules also serve the subcommands that are left out")

@@ -3,6 +3,8 @@
 //! go to standard output.
 
 mod addresses;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod allocator;
 mod errors;
 mod event_log;
 mod input;
@@ -52,9 +54,11 @@ use share::Share;
 const HANDLER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// Runs the agent. The node and its input get a runtime of their own, so that output and clients
-/// cannot delay failure detection. That runtime has only one worker thread, because the allocator
-/// reserves memory for each thread.
+/// cannot delay failure detection. That runtime has only one worker thread, because most allocators
+/// reserve memory for each thread.
 pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    allocator::use_one_arena();
     stderr::make_nonblocking();
     logs::include_panics();
     #[cfg(unix)]

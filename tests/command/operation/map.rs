@@ -7,6 +7,8 @@ mod formats;
 mod freshness;
 mod http;
 mod import;
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+mod memory;
 mod prefix;
 
 use std::fs;

@@ -18,8 +18,8 @@ use crate::runtime::panic_message;
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
 
 /// The size of redb's cache in bytes. A small cache suffices, since the node reads the records only
-/// at startup.
-const CACHE: usize = 16 << 20;
+/// at startup. The cache counts towards the bound on memory, and fragments the heap as well.
+const CACHE: usize = 4 << 20;
 
 /// The file is compacted only if its length exceeds `4 * size + SLACK`, where `size` is the size of
 /// its live records. The slack leaves room for the map's tombstones, which `size` does not count.
