@@ -181,6 +181,10 @@ class Agents(ABC):
                     run.ready = time.monotonic()
         return [run for run in self.live() if run.ready < inf]
 
+    def await_ready(self) -> None:
+        """All nodes must become ready."""
+        self.wait(lambda: [] if self.ready() == self.runs else ["not all nodes are ready"], 1)
+
     def connect(self, run: Run, request: dict[str, Any]) -> socket.socket:
         """Writes a request to the control socket of a node."""
         client = socket.socket(socket.AF_UNIX)
@@ -193,6 +197,10 @@ class Agents(ABC):
         """The status of a node."""
         with self.connect(run, {"status": {}}) as client, client.makefile() as answer:
             return json.loads(answer.readline())["status"]
+
+    def map_size(self) -> int:
+        """The size of the map in kB."""
+        return int(self.ask(self.runs[0])["map"]["bytes"]) // 1024
 
     def processor_time(self) -> float:
         """The processor time of all nodes and of this program so far, in seconds."""

@@ -18,10 +18,6 @@ class Serving(Group):
         line = [*super().command_line(number), f"--config={self.folder / 'node.toml'}"]
         return line + disk if has_disk(number) else line
 
-    def await_ready(self) -> None:
-        """All nodes must become ready."""
-        self.wait(lambda: [] if self.ready() == self.runs else ["not all nodes are ready"], 1)
-
     def restart_all(self) -> None:
         """Kills all nodes before it starts any again."""
         for number in range(len(self.runs)):
@@ -29,10 +25,6 @@ class Serving(Group):
         for number in range(len(self.runs)):
             self.go_on(number)
         self.await_ready()
-
-    def map_size(self) -> int:
-        """The size of the map in kB."""
-        return int(self.ask(self.runs[0])["map"]["bytes"]) // 1024
 
     def check_peak(self) -> float:
         """Returns the highest peak memory of any process so far, in MB."""

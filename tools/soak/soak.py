@@ -10,6 +10,8 @@ the memory must stay below its bound. From half an hour on, it must also level o
 the soak goes on, for up to 45 minutes more. Replaying the recorded datagrams must change nothing,
 and stored writes must survive a kill of all nodes. The nodes run on this host, in their own network
 namespace, which needs `unshare` and `ip`. Over TCP or TLS nothing is recorded or replayed.
+
+Finally, three new nodes rewrite a large map, within the same bound on memory.
 """
 
 import argparse
@@ -35,6 +37,7 @@ from leaks import Sample, Verdict, growth, judge
 from queries import HANDLER, Queries
 from recording import Recording
 from replay import check_replay
+from rewriting import VALUE_SIZES, rewrite
 from service import Service
 from serving import Serving
 from topics import Topics
@@ -228,6 +231,7 @@ def table(of: dict[str, Any], size: int) -> str:
         "memory": f"{of['memory_mb']:.1f} MB per node",
         "growth of memory": f"{of['growth']:+.1%} per half hour: {of['memory_verdict']}",
         "peak memory": f"{of['peak_memory_mb']:.1f} MB in one process",
+        "rewriting a large map": f"{of['rewriting_memory_mb']:.1f} MB beside the map",
         "processor time": f"{of['processor_seconds_per_minute']:.1f} s per minute",
     }
     for name in ("replay", "shuffled replay") if "replay" in of else ():
@@ -279,6 +283,9 @@ def main() -> int:
         figures = soak(group, recording, chosen.seed, chosen.minutes * 60)
     finally:
         group.end()
+    figures["rewriting_memory_mb"] = max(
+        rewrite(chosen.command.resolve(), size, group.problems) for size in VALUE_SIZES
+    )
     if chosen.loss and not figures["lost"]:
         group.problems.append("no datagram was lost")
     if chosen.json:
