@@ -75,7 +75,8 @@ pub enum StartError {
     NoSeed,
     /// The stored map belongs to another cluster, which has this label.
     #[error(
-        "the stored map belongs to the cluster {0:?}; use that label, or another data directory"
+        "the stored map belongs to the cluster {0:?}; use that label or another data directory, \
+         or set adopt_data_from to that label to start a separate cluster from a copy"
     )]
     OtherCluster(String),
     /// One of the application's own protocols cannot be hosted.
@@ -259,6 +260,7 @@ impl EndpointBuilder {
         } else if config.client && seeds.is_empty() {
             return Err(StartError::NoSeed);
         }
+        let snapshot = snapshot.map(|it| it.adopt_from(config.adopt_data_from.as_deref()));
         let stored_label = snapshot.as_ref().and_then(|snapshot| snapshot.label.clone());
         if let Some(label) = stored_label.filter(|label| *label != config.label) {
             return Err(StartError::OtherCluster(label));
@@ -266,6 +268,7 @@ impl EndpointBuilder {
         let members =
             predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
         let members = members.cloned().unwrap_or_default();
+        let warning = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
         let system_time = Duration::from_millis(id.epoch().0);
         let id = members.successor(id, &config.name);
         let mut node = config.node_with(
@@ -328,7 +331,12 @@ impl EndpointBuilder {
             rng_seed.rotate_left(16),
         );
         let services = Services::new(&view, broadcast, map, protocols.start(&view, rng_seed)?);
-        Ok(Endpoint::new(view, host, lifecycle, roll_call, transport, services, start))
+        let mut endpoint =
+            Endpoint::new(view, host, lifecycle, roll_call, transport, services, start);
+        if let Some(warning) = warning {
+            endpoint.warn(warning);
+        }
+        Ok(endpoint)
     }
 }
 

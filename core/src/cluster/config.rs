@@ -67,6 +67,13 @@ pub(super) const MAX_DATAGRAM_TAG: &str = "max-datagram";
 pub struct Config {
     /// The name of the cluster, at most 32 bytes. Default: `rumormill`.
     pub label: String,
+    /// The label of another cluster, whose stored map this node may take over. The node keeps the
+    /// entries, stores them under its own label, and drops the remembered members. Use this to
+    /// start a separate cluster from a copied data directory. Default: none.
+    ///
+    /// The setting has no effect once the map has the node's own label. The states of durable
+    /// protocols stay as they are.
+    pub adopt_data_from: Option<String>,
     /// How a node that has a key uses it. Default: it requires encryption.
     pub encryption: Encryption,
     /// Whether a node that has a key uses the Noise key exchange. Default: with each peer that offers it.
@@ -279,6 +286,7 @@ impl From<Preset> for Config {
     fn from(preset: Preset) -> Self {
         Self {
             label: "rumormill".into(),
+            adopt_data_from: None,
             encryption: Encryption::Require,
             forward_secrecy: ForwardSecrecy::default(),
             name: String::new(),
@@ -344,6 +352,11 @@ impl Config {
                 "zone",
                 self.zone.len() <= 63 && self.zone.chars().all(is_plain),
                 "up to 63 letters, digits, `-`, `_` and `.`",
+            ),
+            (
+                "adopt_data_from",
+                self.adopt_data_from.as_ref() != Some(&self.label),
+                "any label but the node's own",
             ),
             ("value", Self::VALUES.contains(&self.value), "-1e12 to 1e12"),
             ("probe_interval", is_interval(self.probe_interval()), "1 ms to 49 days"),

@@ -136,6 +136,10 @@ impl Endpoint {
         endpoint
     }
 
+    pub(super) fn warn(&mut self, warning: super::Warning) {
+        self.events.warn(warning);
+    }
+
     /// Processes a datagram, which is decrypted in place. An invalid one is counted and dropped.
     pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
         if self.is_closed() {

@@ -398,6 +398,15 @@ pub enum Warning {
          writes that are on no disk may be lost"
     )]
     IncompleteReplica(Member),
+    /// The node has started from the stored data of another node, and joins the members that the
+    /// other node knew. Contains that node's name, or its address if it had no name. See
+    /// [`adopt_data_from`](super::Config::adopt_data_from).
+    #[error(
+        "the data directory was written by the node {0:?}, so this node joins that node's cluster, \
+         whatever its seeds are; if it belongs to a separate cluster, stop it now, give it another \
+         label, and set adopt_data_from to the present label"
+    )]
+    ForeignData(String),
 }
 
 /// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or

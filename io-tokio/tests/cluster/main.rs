@@ -1,6 +1,7 @@
 //! `Cluster` on the in-memory network, in paused time.
 
 mod absent;
+mod cloning;
 mod confirmations;
 mod consumers;
 mod durable;

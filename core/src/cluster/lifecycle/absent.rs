@@ -6,13 +6,14 @@
 //! milliseconds.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::LifecycleView;
-use crate::cluster::{Member, MemberState};
+use crate::cluster::{Member, MemberState, Warning};
 use crate::protocols::lifecycle::{Absentee, Listed, Origin, Request};
 use crate::protocols::membership::{Profile, Record, State};
 use crate::{Epoch, Peer, SocketPeer};
@@ -31,6 +32,8 @@ pub(crate) struct StoredMembers {
     pub(crate) unlisted: BTreeSet<SocketPeer>,
     /// The epoch and the name of the node itself. `None` in data from releases up to 0.1.2.
     pub(crate) own: Option<(Epoch, String)>,
+    /// The address of the node itself. `None` in data from releases up to 0.1.4.
+    pub(crate) address: Option<SocketAddr>,
 }
 
 impl StoredMembers {
@@ -44,6 +47,18 @@ impl StoredMembers {
         lag.map_or(id, |lag| SocketPeer::new(id.address(), raised(lag)))
     }
 
+    /// Returns a warning if another node has stored these members, as on a cloned disk. A node is
+    /// recognised by its name, or by its address if it had no name.
+    pub(crate) fn foreign_data(&self, id: SocketPeer, name: &str) -> Option<Warning> {
+        let (_, stored_name) = self.own.as_ref().filter(|_| !self.others.is_empty())?;
+        let writer = if stored_name.is_empty() {
+            self.address.filter(|it| *it != id.address()).map(|it| it.to_string())
+        } else {
+            (stored_name != name).then(|| stored_name.clone())
+        };
+        writer.map(Warning::ForeignData)
+    }
+
     /// Builds the request that starts the life cycle protocol. This node is inserted as the first
     /// remembered member, unless the data was stored by a node with another name.
     pub(crate) fn start(
@@ -51,7 +66,7 @@ impl StoredMembers {
         (id, name): (SocketPeer, &str),
         seeds: Vec<SocketPeer>,
     ) -> Request<SocketPeer> {
-        let Self { others: mut remembered, unlisted, own } = self;
+        let Self { others: mut remembered, unlisted, own, .. } = self;
         let is_own_disk = match own {
             Some((_, own)) => own == name,
             None => remembered.iter().all(|(_, other)| other != name),
@@ -108,7 +123,8 @@ impl LifecycleView<'_> {
         let stored =
             |it: &Member| (if has_left(it) { it.id.to_contact() } else { it.id }, it.name().into());
         let own = Some((me.epoch(), self.view.config.name.clone()));
-        StoredMembers { others: members.iter().map(stored).collect(), unlisted, own }
+        let address = Some(me.address());
+        StoredMembers { others: members.iter().map(stored).collect(), unlisted, own, address }
     }
 
     /// Returns the named member whose address the incoming `record` would take over, as an

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow, ensure};
-use rumormill::cluster::{Cluster, JoinError, Seed};
+use rumormill::cluster::{Cluster, JoinError, Seed, StartError};
 
 use super::errors::warn_unchanged;
 use super::settings::{Arguments, Settings};
@@ -45,10 +45,13 @@ pub(super) fn warn_of_loopback(advertised: IpAddr, settings: &Settings) {
     }
 }
 
-/// Adds `--advertise` to an error about the address, since the library's errors name no flags.
+/// Adds the relevant flags to an error of the start, since the library's errors name no flags.
 pub(super) fn name_flag(error: JoinError) -> Error {
     match error {
         JoinError::Advertise(_) => anyhow!("{error} (--advertise)"),
+        JoinError::Start(StartError::OtherCluster(_)) => {
+            anyhow!("{error} (--label, --adopt-data-from)")
+        }
         error => error.into(),
     }
 }

@@ -435,6 +435,8 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
     // label is reported in addition.
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
     errors.note(Label::new(&config.label).map_err(Into::into));
+    config.adopt_data_from = flags.adopt_data_from.clone().or(file.adopt_data_from.clone());
+    errors.note(check_adoption(&config));
     config
 }
 
@@ -454,6 +456,14 @@ fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) -> Result<()> {
         config.stall_timeout <= longest,
         "--stall-timeout exceeds {MAX_STALL_INTERVALS} gossip intervals; give at most {longest:?}, or a longer --gossip-interval"
     );
+    Ok(())
+}
+
+/// Only another label keeps a cluster apart from the one whose data it adopts.
+fn check_adoption(config: &Config) -> Result<()> {
+    if config.adopt_data_from.as_ref() == Some(&config.label) {
+        bail!("--adopt-data-from names this node's own cluster; give the node another --label");
+    }
     Ok(())
 }
 

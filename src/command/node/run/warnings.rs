@@ -46,6 +46,7 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         }
         Warning::MapFull => format!("{warning} (--map-capacity)"),
         Warning::AbsentMember(_) => format!("{warning} (`rumormill members forget`)"),
+        Warning::ForeignData(_) => format!("{warning} (--label, --adopt-data-from)"),
         Warning::NoSizeEstimate => format!("{warning} (--probe-interval)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \

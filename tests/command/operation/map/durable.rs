@@ -53,6 +53,22 @@ fn a_restarted_node_has_its_keys_and_needs_no_seed() {
 }
 
 #[test]
+fn a_data_directory_is_adopted_under_another_label() {
+    let nodes = Nodes::of("kv-adopt");
+    let directory = path(&folder("kv-adopt-data"), "a");
+    let original = nodes.replica(&["--data-dir", &directory]);
+    original.ok("put a 1 --stored");
+    original.process.end("TERM");
+
+    let source = "--adopt-data-from=rumormill";
+    let refusal = |flag| nodes.ask(&["run", "--data-dir", &directory, flag], "");
+    assert!(refusal("--label=staging").error().contains("--adopt-data-from"));
+    assert!(refusal(source).error().contains("another --label"));
+    let _clone = nodes.node(&["--data-dir", &directory, "--label=staging", source]);
+    assert_eq!(nodes.ask(&["kv", "get", "a"], "").out, "1");
+}
+
+#[test]
 fn a_member_without_a_data_directory_never_stores() {
     let (nodes, data) = (Nodes::of("kv-unstored"), folder("kv-unstored-data"));
     let [a, b] = nodes.pair(&["--data-dir", &path(&data, "a")], &[]);

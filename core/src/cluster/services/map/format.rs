@@ -12,7 +12,7 @@
 //! The `m` record begins with the identities and names of the other members. An identity is an
 //! address and an *epoch*, the start time of the process. A member that has left is stored with
 //! epoch 0. Since 0.1.3, two fields follow: the remembered members that were not on the member
-//! list, and the node's own epoch and name.
+//! list, and the node's own epoch and name. Since 0.1.5, the node's own address follows.
 //!
 //! The `m` and `h` values are encoded with postcard. The checksum covers the entries, the intervals
 //! and the floor, so a store that has lost part of a commit is refused. Releases up to 0.1.2
@@ -22,6 +22,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 
 use super::Item;
 use crate::cluster::lifecycle::StoredMembers;
@@ -50,7 +51,7 @@ type Header = (String, u64, u128, bool);
 pub struct Snapshot {
     pub(super) replica: Replica,
     pub(crate) members: StoredMembers,
-    /// The cluster's label. `None` if nothing was stored.
+    /// The cluster's label. `None` if nothing was stored, or the map has just been adopted.
     pub(crate) label: Option<String>,
     pub(super) is_complete: bool,
 }
@@ -115,6 +116,15 @@ impl Snapshot {
         Ok(Self { replica, members, label: Some(label), is_complete })
     }
 
+    /// Detaches the map from its cluster, if that cluster has the label `source`. The first commit
+    /// then replaces the stored label and the stored members together.
+    pub(crate) fn adopt_from(mut self, source: Option<&str>) -> Self {
+        if self.label.take_if(|label| Some(label.as_str()) == source).is_some() {
+            self.members = StoredMembers::default();
+        }
+        self
+    }
+
     /// Whether the replica may lack keys. A replica is partial when it is new or becomes
     /// [full](super::MapStatus::full), and stays partial until it has been
     /// [synchronised](super::MapStatus::synchronized). Releases up to 0.1.2 do not record this.
@@ -157,15 +167,20 @@ pub(super) fn header(label: &str, replica: &Replica, is_complete: bool) -> Recor
     encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica), mark))
 }
 
-pub(super) fn members(StoredMembers { others, unlisted, own }: &StoredMembers) -> Record {
-    encoded(MEMBERS, &(others, unlisted, own))
+pub(super) fn members(StoredMembers { others, unlisted, own, address }: &StoredMembers) -> Record {
+    encoded(MEMBERS, &(others, unlisted, own, address))
 }
 
 fn read_members(bytes: &[u8]) -> postcard::Result<StoredMembers> {
     let (others, rest) = postcard::take_from_bytes(bytes)?;
-    let (unlisted, own) =
-        if rest.is_empty() { Default::default() } else { postcard::from_bytes(rest)? };
-    Ok(StoredMembers { others, unlisted, own })
+    let ((unlisted, own), rest) = take_appended(rest)?;
+    let (address, _) = take_appended(rest)?;
+    Ok(StoredMembers { others, unlisted, own, address })
+}
+
+/// Reads fields that earlier releases did not write.
+fn take_appended<T: Default + DeserializeOwned>(bytes: &[u8]) -> postcard::Result<(T, &[u8])> {
+    if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }
 
 pub(super) fn entry(key: &[u8], entry: Option<&Entry>) -> Record {

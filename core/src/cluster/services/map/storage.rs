@@ -156,7 +156,9 @@ impl Storage {
             None => replica.entries(&[]).map(|entry| record(entry.key())).collect(),
         };
         records.push(format::header(label, replica, is_complete));
-        if replaces_all || self.error.is_some() || members != self.stored.members {
+        // An adopted store still has the members of its former cluster.
+        let is_first = self.stored.checksum.is_none();
+        if is_first || replaces_all || self.error.is_some() || members != self.stored.members {
             records.push(format::members(&members));
         }
         let seen = replica.seen().clone();

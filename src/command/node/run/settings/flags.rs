@@ -105,6 +105,11 @@ pub(super) struct Flags {
     /// A restart then loses nothing, and needs no seed. The directory is created if necessary.
     #[arg(long, value_name = "DIR", help_heading = NODE)]
     pub(super) data_dir: Option<PathBuf>,
+    /// Take over a --data-dir that was copied from the cluster with this label
+    ///
+    /// The node keeps the map, stores it under its own --label, and drops the remembered members. The two labels must differ.
+    #[arg(long, value_name = "LABEL", help_heading = NODE, hide_short_help = true)]
+    pub(super) adopt_data_from: Option<String>,
     /// The size beyond which the map refuses writes, such as 64MiB or 2GB [default: 512MiB]
     ///
     /// An entry takes its key, its value and 160 bytes. The size should be the same on all nodes.
