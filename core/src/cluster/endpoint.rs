@@ -1,32 +1,36 @@
-//! `Endpoint`: its parts, and the methods that an event loop calls. The submodules add the methods
-//! of each service.
+//! `Endpoint`: its parts, and its diagnostics. The submodules add the methods of the event loop and
+//! of each service. Rustdoc lists them in the order of the modules, so `event_loop` must stay the
+//! first module with public methods.
 
 mod dispatch;
+mod event_loop;
 mod hosting;
 mod map;
 mod members;
 mod messages;
+mod misuse;
 mod output;
 mod placement;
 pub(crate) mod queueing;
+mod unanswered;
 
 use alloc::vec::Vec;
 use core::fmt;
-use core::net::SocketAddr;
 use core::time::Duration;
 
+use self::misuse::{EpochCheck, TimeCheck};
 pub use self::output::Output;
 use self::output::RoundRobin;
+use self::unanswered::Unanswered;
 use super::builder::Predecessor;
 use super::event::sink::EventSink;
 use super::lifecycle::Lifecycle;
-use super::roll_call::{self, RollCall};
+use super::roll_call::RollCall;
 use super::services::{Service, Services};
 use super::view::NodeView;
-use super::{Config, EndpointBuilder, Event, Metrics};
+use super::{Config, Metrics};
 use crate::SocketPeer;
-use crate::driver::transmit::Transmits;
-use crate::driver::{Dropped, Host, MAX_TIMERS, Recordable, SendFailure, Transmit};
+use crate::driver::{Host, Recordable};
 use crate::protocols::key_rotation::Storage;
 use crate::protocols::lifecycle;
 use crate::stacks::standard::Standard;
@@ -44,6 +48,29 @@ use crate::transport::path::PathStats;
 /// 2. send the datagrams of [`poll_transmit`](Self::poll_transmit);
 /// 3. wait for a datagram or for [`poll_timeout`](Self::poll_timeout), and call
 ///    [`handle_datagram`](Self::handle_datagram) or [`handle_timeout`](Self::handle_timeout).
+///
+/// These three `poll` methods are all that an event loop needs. Some [outputs](Output) demand an
+/// answer. Begin with [`builder`](Self::builder), and end with
+/// [`drain_and_leave`](Self::drain_and_leave). The page `docs/embedding.md` of the manual is the guide.
+///
+/// The other methods are grouped by service. Their `poll_*` methods each read one of the queues that
+/// `poll` merges. Only [`poll_notice`](Self::poll_notice) is needed beside `poll`, for a hosted protocol.
+///
+/// | service | begin with |
+/// |---|---|
+/// | [hosted protocols](#hosted-protocols) | [`protocol_request`](Self::protocol_request) |
+/// | [the replicated map](#the-replicated-map) | [`map_write`](Self::map_write), [`map_get`](Self::map_get) |
+/// | [membership](#membership) | [`members`](Self::members), [`readiness`](Self::readiness) |
+/// | [leaving](#leaving) | [`drain_and_leave`](Self::drain_and_leave) |
+/// | [encryption](#encryption) | [`rotate_key`](Self::rotate_key) |
+/// | [broadcast](#broadcast) | [`broadcast`](Self::broadcast), [`send`](Self::send) |
+/// | [searching](#searching) | [`search`](Self::search) |
+/// | [topics](#topics) | [`subscribe`](Self::subscribe), [`publish`](Self::publish) |
+/// | [queries](#queries) | [`add_handler`](Self::add_handler), [`query`](Self::query) |
+/// | [gauges](#gauges) | [`set_gauge`](Self::set_gauge), [`collect_stats`](Self::collect_stats) |
+/// | [placement](#placement) | [`serve_shards`](Self::serve_shards), [`call_shard`](Self::call_shard) |
+///
+/// # Example
 ///
 /// ```
 /// # use rumormill_core as rumormill;
@@ -86,16 +113,15 @@ pub struct Endpoint {
     events: EventSink,
     metrics: Metrics,
     outputs: RoundRobin,
+    unanswered: Unanswered,
+    time_check: TimeCheck,
+    epoch_check: EpochCheck,
     /// When the periodic housekeeping of `review` is next due.
     next_review: Duration,
 }
 
+/// # Identity and diagnostics
 impl Endpoint {
-    /// Begins with the default settings, no seeds and no key.
-    pub fn builder() -> EndpointBuilder {
-        EndpointBuilder::default()
-    }
-
     pub(super) fn new(
         view: NodeView,
         host: Host<Standard<SocketPeer>>,
@@ -118,6 +144,9 @@ impl Endpoint {
             events,
             metrics,
             outputs: RoundRobin::default(),
+            unanswered: Unanswered::default(),
+            time_check: TimeCheck::new(now),
+            epoch_check: EpochCheck::default(),
             next_review: now,
         };
         if let Some(budget) = endpoint.host.budget() {
@@ -138,176 +167,6 @@ impl Endpoint {
 
     pub(super) fn warn(&mut self, warning: super::Warning) {
         self.events.warn(warning);
-    }
-
-    /// Processes a datagram, which is decrypted in place. An invalid one is counted and dropped.
-    pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
-        if self.is_closed() {
-            return;
-        }
-        self.advance(now);
-        self.adjust_flow();
-        let accepts_chunks = !self.services.broadcast.inbound.is_full();
-        let now = self.view.now;
-        let neighbors = self.view.neighborhood().peers();
-        if let Some(from) =
-            self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
-        {
-            self.lifecycle.connectivity.on_heard(&self.view);
-            while let Some(frame) = self.transport.poll_frame(now, from) {
-                self.receive(from, frame);
-            }
-        } else if let Some(reason) = self.last_dropped() {
-            self.lifecycle.on_dropped(&self.view, &mut self.transport, reason);
-        }
-        self.drain_transport();
-        self.continue_placements();
-        self.continue_lifecycle();
-    }
-
-    /// Fires the timers that have expired. An early call is harmless.
-    pub fn handle_timeout(&mut self, now: Duration) {
-        if self.is_closed() {
-            return;
-        }
-        self.advance(now);
-        let now = self.view.now;
-        self.lifecycle.on_timeout(&self.view, &mut self.transport);
-        self.follow_lifecycle();
-        self.adjust_flow();
-        self.begin_turn();
-        self.transport.datagrams.handle_timeout(now, self.view.neighborhood().peers());
-        for _ in 0..MAX_TIMERS {
-            let Some(timer) = self.host.pop_due(now) else { break };
-            let begins_period = timer == crate::Event::Timer(roll_call::PERIOD);
-            self.step_machine(timer);
-            if begins_period {
-                roll_call::send_last_calls(&self.view, &mut self.transport);
-            }
-        }
-        self.continue_roll_call();
-        if let Some(source) = self.transport.datagrams.poll_unreachable() {
-            self.lifecycle.connectivity.on_unreachable(now, &mut self.events, source);
-        }
-        self.drain();
-        self.drain_transport();
-        self.each_service(|service, cx| service.on_timeout(cx));
-        self.transport.paths.handle_timeout(now);
-        if self.next_review <= now {
-            self.review();
-        }
-        let (services, cx) = &mut self.parts();
-        services.queries.dequeue(cx);
-        self.continue_placements();
-        self.continue_lifecycle();
-    }
-
-    /// When to call [`handle_timeout`](Self::handle_timeout); possibly at once. `None` once the node
-    /// has [left](Self::leave).
-    #[must_use]
-    pub fn poll_timeout(&self) -> Option<Duration> {
-        let must_adjust =
-            self.services.broadcast.backpressure.must_adjust(&self.view, &self.events);
-        let can_dequeue = self.services.queries.can_dequeue(self.lifecycle_view(), &self.transport);
-        let deadlines = [
-            (must_adjust || can_dequeue).then_some(self.view.now),
-            self.host.deadline(),
-            self.lifecycle.deadline(),
-            self.roll_call.deadline(),
-            self.transport.deadline(),
-        ];
-        let services = self.services.all().map(|service| service.deadline(&self.view));
-        let earliest =
-            deadlines.into_iter().chain(services).flatten().fold(self.next_review, Duration::min);
-        (!self.is_closed()).then_some(earliest)
-    }
-
-    /// The next datagram to send. Set `max_datagrams` to 1, unless the socket has segmentation
-    /// offload.
-    pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
-        if !self.is_closed() {
-            let (services, cx) = &mut self.parts();
-            services.topics.end_due_batches(cx);
-            self.flush_paths(true);
-        }
-        let transmit = self.transport.datagrams.poll_transmit(max_datagrams)?;
-        if self.view.is_in_another_zone(transmit.destination) {
-            self.metrics.cross_zone_bytes += transmit.contents.len() as u64;
-        }
-        Some(transmit)
-    }
-
-    /// Refills `transmits` with the next datagrams, and returns whether there are any. The caller
-    /// must have sent the previous contents of `transmits`. Unlike `poll_transmit`, this does not
-    /// close open batches of publications. Shared with the tokio adapter; not part of the public
-    /// API.
-    #[doc(hidden)]
-    pub fn take_transmits(&mut self, transmits: &mut Transmits) -> bool {
-        if !self.is_closed() {
-            self.flush_paths(true);
-        }
-        let has_any = self.transport.datagrams.take_transmits(transmits);
-        let crossing = transmits.lengths().filter(|(to, _)| self.view.is_in_another_zone(*to));
-        self.metrics.cross_zone_bytes += crossing.map(|(_, length)| length as u64).sum::<u64>();
-        has_any
-    }
-
-    /// Whether so much output is queued that the caller should transmit before it passes more
-    /// input.
-    #[must_use]
-    pub fn should_transmit(&self) -> bool {
-        self.transport.should_transmit()
-    }
-
-    /// Why the last datagram was dropped, for a debug log.
-    #[must_use]
-    pub fn last_dropped(&self) -> Option<Dropped> {
-        self.transport.datagrams.dropped
-    }
-
-    /// Counts the last [`Transmit`] as failed. To the protocols it is a lost datagram.
-    pub fn transmit_failed(&mut self, failure: SendFailure) {
-        self.transport.datagrams.transmit_failed(failure);
-    }
-
-    /// Counts an error of the socket while receiving.
-    pub fn receive_failed(&mut self) {
-        self.transport.datagrams.receive_failed();
-    }
-
-    /// The next event. Once 1 MiB of events is unread, the node applies backpressure to the
-    /// senders.
-    pub fn poll_event(&mut self) -> Option<Event> {
-        self.events
-            .queue
-            .pop()
-            .inspect(|_| self.services.broadcast.backpressure.on_event_read(self.view.now))
-    }
-
-    /// Sets the wall-clock time that corresponds to `now`.
-    ///
-    /// This call is optional. Without it, the node estimates the wall-clock time as its epoch (its
-    /// start time) plus the elapsed monotonic time. The monotonic clock may stop while the host is
-    /// suspended. The node would then not notice the suspension, and would report no
-    /// [pause](super::Uncertainty::Resumed) or [separation](super::Warning::Separation).
-    ///
-    /// After a pause, [`freshness`](Self::freshness) and [`readiness`](Self::readiness) are right
-    /// only once the node has been given the time, by this call or any other.
-    pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
-        self.view.advance(now);
-        self.view.set_system_time(since_1970);
-    }
-
-    /// Sets the clocks only if they reveal a pause. Frequent calls of `set_system_time` would divide
-    /// a pause of the event loop into steps too short to notice. Shared with the tokio adapter; not
-    /// part of the public API.
-    #[doc(hidden)]
-    pub fn detect_pause(&mut self, now: Duration, since_1970: Duration) {
-        if !self.is_closed() && self.view.reveals_pause(now, since_1970) {
-            self.set_system_time(now, since_1970);
-            let freshness = self.map_freshness();
-            self.services.map.watches.set_freshness(freshness);
-        }
     }
 
     /// The identity of this node.
@@ -348,7 +207,7 @@ impl Endpoint {
         self.transport.paths.stats(id)
     }
 
-    /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay`
+    /// Ends the [recording](super::EndpointBuilder::record), and returns a trace for `rumormill replay`
     /// and [`replay_protocol`](crate::trace::replay_protocol). The trace contains messages and the
     /// map in plain text, but no encryption key. `None` if the node is not recording.
     pub fn take_trace(&mut self) -> Option<Vec<u8>> {

@@ -26,6 +26,10 @@ use crate::protocols::sample_and_collide::Failure;
 use crate::reach::Outcome;
 use crate::rumor::Id;
 
+/// How long the driver may take to answer an output before the node warns. The value equals the
+/// default timeout of a confirmation.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Something that happened in the cluster.
 ///
 /// Each message of another node appears once and in its sender's order, as a
@@ -192,7 +196,8 @@ pub enum Warning {
     Mismatch(SocketAddr, Mismatch),
     /// A seed has not answered yet.
     #[error(
-        "the seed {0} does not answer; check that it runs with the same label, key and transport"
+        "the seed {0} does not answer; check that it runs with the same label, key and transport, \
+         and that no two embedded nodes start with the same entropy"
     )]
     SilentSeed(SocketAddr),
     /// The given member reported that this node is suspected of having failed. Emitted at most once
@@ -212,7 +217,7 @@ pub enum Warning {
     /// fragments. At most once in ten minutes for each size.
     #[error(
         "the path to {to} drops datagrams of about {bytes} bytes, so messages are sent in fragments; \
-         check its MTU, or lower max_datagram on all nodes"
+         check its MTU and an embedded node's receive buffer, or lower max_datagram on all nodes"
     )]
     #[non_exhaustive]
     LargeDatagramsLost {
@@ -398,6 +403,62 @@ pub enum Warning {
          writes that are on no disk may be lost"
     )]
     IncompleteReplica(Member),
+    /// This member has broadcasts of an earlier run with this node's address and epoch. The node
+    /// stays [not ready](super::NotReady::EpochReused), and confirms nothing. Emitted once.
+    #[error(
+        "{0} has messages of an earlier run with this node's epoch, and would drop new ones as \
+         duplicates; restart this node with a greater epoch"
+    )]
+    EpochReused(Member),
+    /// The driver has passed a time that is this far before an earlier one. Steps of up to a second
+    /// are not reported. At most once a minute.
+    #[error(
+        "the time has gone back by {}, so the node's timers stand still until it has caught up; \
+         take `now` from one monotonic clock",
+        Rounded(*.0)
+    )]
+    TimeWentBack(Duration),
+    /// A handshake of this member looks like one of this node. At most once a minute.
+    #[error(
+        "dropped a handshake of {0} that seems to be this node's own; check that no two embedded \
+         nodes start with the same entropy"
+    )]
+    EqualEntropy(Member),
+    /// A commit of the map is [overdue](super::map::MapStatus::commit_overdue). Repeated once a minute.
+    #[error(
+        "a commit of the map has not finished within {ANSWER_TIMEOUT:?}, so recent writes are not stored; \
+         check the disk, or that an embedded node answers `Output::Commit` with `commit_finished`"
+    )]
+    CommitOverdue,
+    /// An [`Output::Query`](super::Output::Query) was not answered within ten seconds, nor within its
+    /// timeout. At most once a minute.
+    #[error(
+        "a query for the handler `{name}` was not answered; call `answer` for each `Output::Query`"
+    )]
+    #[non_exhaustive]
+    QueryOverdue {
+        /// The handler's name.
+        name: String,
+    },
+    /// An [`Output::Job`](super::Output::Job) was not finished within ten seconds. At most once a minute.
+    #[error(
+        "a job has blocked shard {shard} of the placement `{placement}` for {ANSWER_TIMEOUT:?}; call \
+         `finish_job` for each `Output::Job`"
+    )]
+    #[non_exhaustive]
+    JobOverdue {
+        /// The placement's name.
+        placement: String,
+        /// The shard.
+        shard: super::placement::Shard,
+    },
+    /// An [`Event::StoreKeys`] of [`poll`](super::Endpoint::poll) was not answered within ten seconds.
+    /// At most once a minute.
+    #[error(
+        "the changed keys are not stored, so their rotation cannot finish; answer `Event::StoreKeys` \
+         with `keys_stored`"
+    )]
+    KeysOverdue,
     /// The node has started from the stored data of another node, and joins the members that the
     /// other node knew. Contains that node's name, or its address if it had no name. See
     /// [`adopt_data_from`](super::Config::adopt_data_from).

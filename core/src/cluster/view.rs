@@ -39,6 +39,12 @@ pub(crate) struct NodeView {
     pub(super) config: Config,
     /// The latest time that the caller has passed.
     pub(super) now: Duration,
+    /// The time since the start, without long pauses of the process.
+    pub(super) running_time: Duration,
+    /// Whether `now` stands still, because the caller's clock has gone back.
+    pub(super) is_time_frozen: bool,
+    /// Whether an earlier run is known to have had this node's identity.
+    pub(super) is_epoch_reused: bool,
     /// The same moment as the time since 1970.
     pub(super) system_time: Duration,
     /// The length of a long process pause that has just ended. Cleared once it has been reported to
@@ -72,6 +78,9 @@ impl NodeView {
             config,
             now,
             system_time,
+            running_time: Duration::ZERO,
+            is_time_frozen: false,
+            is_epoch_reused: false,
             pause: None,
             long_pause,
             node,
@@ -201,7 +210,11 @@ impl NodeView {
     /// Advances both clocks to `now`. An earlier time is ignored.
     pub(super) fn advance(&mut self, now: Duration) {
         if now > self.now {
-            self.set_system_time(self.system_time + (now - self.now));
+            let step = now - self.now;
+            if step < self.long_pause {
+                self.running_time += step;
+            }
+            self.set_system_time(self.system_time + step);
             self.now = now;
         }
     }

@@ -38,7 +38,8 @@ pub enum Mismatch {
     },
     /// The labels, which name the nodes' clusters, differ.
     Label,
-    /// Authentication with a common key failed: the labels differ, or the datagram was modified.
+    /// Authentication with a common key failed: the labels differ, or the datagram was modified or
+    /// truncated.
     NotAuthentic,
     /// Only one of the two nodes has a key.
     Encryption {
@@ -145,7 +146,10 @@ impl Mismatch {
         match self {
             Self::MaxDatagram { .. } => "set the same max-datagram on all nodes of the cluster",
             Self::Overlay { .. } => "set overlay on all nodes of the cluster, or on none",
-            Self::Label | Self::NotAuthentic => "give all nodes of the cluster the same label",
+            Self::Label => "give all nodes of the cluster the same label",
+            Self::NotAuthentic => {
+                "give all nodes of the cluster the same label, and an embedded node a receive buffer of 64 KiB"
+            }
             Self::Encryption { ours: false } => "start it with the key of the cluster",
             Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => {
                 "give all nodes of the cluster the same key"

@@ -338,6 +338,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("durable", "Whether the node has a data directory.", map.durable.into()),
         ("unstored_keys", "Changed keys that are not stored yet.", map.unstored),
         ("store_failed", "Whether the latest commit has failed.", map.store_error.is_some().into()),
+        ("commit_overdue", "Whether a commit has taken over 10 s.", map.commit_overdue.into()),
     ] {
         text.gauge(&format!("rumormill_map_{name}"), help, value);
     }

@@ -89,6 +89,8 @@ struct Map {
     full: bool,
     durable: bool,
     store_error: Option<String>,
+    #[serde(default)]
+    commit_overdue: bool,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -299,6 +301,9 @@ fn map(map: &Map) -> String {
     }
     parts.extend(map.lagging.then(|| "lagging behind a writer: check this node's network".into()));
     parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
+    if map.commit_overdue {
+        parts.push("a commit is overdue, so recent writes are not stored: check the disk".into());
+    }
     parts.extend(map.store_error.as_ref().map(|it| format!("cannot be stored: {}", printable(it))));
     parts.join("; ")
 }

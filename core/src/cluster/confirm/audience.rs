@@ -39,7 +39,9 @@ pub(crate) fn check_list(
     requirement: &Requirement,
     list: &[Member],
 ) -> Result<(), SendError> {
-    if lifecycle.view.is_overlay() {
+    if lifecycle.view.is_epoch_reused {
+        Err(SendError::EpochReused)
+    } else if lifecycle.view.is_overlay() {
         Err(SendError::Overlay)
     } else if requirement.trust_member_list || requirement.at_least.is_some() {
         Ok(())

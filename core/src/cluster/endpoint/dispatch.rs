@@ -97,6 +97,9 @@ impl Endpoint {
     }
 
     fn receive_message(&mut self, from: SocketPeer, mut message: Message) {
+        if !self.check_epoch(from, &message) {
+            return;
+        }
         let Self { view, lifecycle, transport, services, events, metrics, .. } = self;
         let Some(from) =
             lifecycle.on_message(view, transport, (events, metrics), from, &mut message)
@@ -272,6 +275,7 @@ impl Endpoint {
     pub(super) fn review(&mut self) {
         self.next_review = self.view.now + self.view.config.probe_interval();
         self.view.review(&mut self.events);
+        self.unanswered.review(&self.view, &mut self.events);
         self.lifecycle.review(&self.view, &mut self.transport);
         self.lifecycle.review_names(&self.view, &mut self.transport, &mut self.events);
         self.follow_lifecycle();

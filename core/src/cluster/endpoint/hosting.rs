@@ -12,6 +12,7 @@ use crate::cluster::hosting::{ProtocolCommit, ProtocolError, ProtocolStatus};
 use crate::subject::Subject;
 use crate::{CallId, Callable, Protocol, SocketPeer};
 
+/// # Hosted protocols
 impl Endpoint {
     /// The state of a [hosted protocol](crate::cluster::hosting), even if the protocol has stopped.
     /// The state may be ahead of what is stored.

@@ -9,6 +9,7 @@ use crate::cluster::map::{Change, Commit, Item, MapStatus, WatchId, Write, Write
 use crate::cluster::{Requirement, Stale};
 use crate::protocols::map::Map;
 
+/// # The replicated map
 impl Endpoint {
     /// Applies a write to the local replica, and sends it to all members. This works in a partition,
     /// and before the node has joined.

@@ -25,6 +25,7 @@ use crate::keys::{KeyId, KeyRing};
 use crate::protocols::key_rotation::{OperationId, Storage};
 use crate::protocols::lifecycle;
 
+/// # Membership
 impl Endpoint {
     /// The member list. It includes this node, and members that have recently failed or left; see
     /// [`Member::is_live`]. In an overlay, this returns the partial view.
@@ -253,15 +254,22 @@ impl Endpoint {
     pub fn freshness(&self) -> Result<(), Stale> {
         self.lifecycle_view().freshness()
     }
+}
 
-    /// Leaves the cluster gracefully. The node first waits for its messages to be acknowledged, and
-    /// hands its shards over to other members. It waits for at most `timeout`.
+/// # Leaving
+impl Endpoint {
+    /// Leaves the cluster by a hard deadline. **Shards that have not moved within `timeout` are
+    /// lost, unless the application stores them.** For an orderly shutdown, call
+    /// [`drain_and_leave`](Self::drain_and_leave), as the tokio adapter's `Cluster::leave` does.
+    ///
+    /// The node first waits for its messages to be acknowledged, and hands its shards over to other
+    /// members.
     ///
     /// The shards that remain for the last fifth of `timeout`, or the last 5 s if that is shorter,
     /// are stopped as by their [last holder](crate::cluster::placement::Job::is_last_holder).
     ///
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
-    /// datagrams are sent. Then check [`flushed`](Self::flushed).
+    /// datagrams are sent. Then check [`flushed`](Self::flushed) and [`unflushed`](Self::unflushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
         let is_late = self.lifecycle_view().machine.leaving.has_begun();
         let departure = now.saturating_add(timeout);
@@ -273,6 +281,8 @@ impl Endpoint {
         self.drain_and_leave(now, timeout);
     }
 
+    /// Leaves the cluster gracefully.
+    ///
     /// Like [`leave`](Self::leave), but keeps flushing past the timeout while shards are moving, or
     /// a subscriber is catching up with this node's publications. A subscriber may be behind by up
     /// to the [lag allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to
@@ -332,7 +342,10 @@ impl Endpoint {
     pub fn is_closed(&self) -> bool {
         self.lifecycle_view().machine.leaving.is_closed()
     }
+}
 
+/// # Encryption
+impl Endpoint {
     /// Whether the node encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
     /// still answers a peer without a key in plaintext.
     #[must_use]
@@ -381,6 +394,7 @@ impl Endpoint {
     /// # Ok(()) }
     /// ```
     pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
+        self.unanswered.on_keys_stored();
         let _without_a_key = self.with_key_jobs(now, |_, cx| with_keys(cx, |own| own.stored(keys)));
     }
 
@@ -396,6 +410,7 @@ impl Endpoint {
     /// # Errors
     /// If the node was started without a key.
     pub fn replace_keys(&mut self, now: Duration, keys: &KeyRing) -> Result<bool, RotationError> {
+        self.unanswered.on_keys_stored();
         self.with_key_jobs(now, |_, cx| KeyJobs::replace(cx, keys))
     }
 

@@ -24,6 +24,7 @@ use crate::protocols::search::{Failure, Mode};
 use crate::protocols::topics::unstable::Deliveries;
 use crate::rumor::Id;
 
+/// # Broadcast
 impl Endpoint {
     /// Sends a message to all members, and returns its sequence number. A node without peers keeps
     /// the message until it has one.
@@ -113,7 +114,10 @@ impl Endpoint {
     pub fn recent_messages(&mut self) -> Vec<RecentMessage> {
         self.services.broadcast.recent.messages(&self.view)
     }
+}
 
+/// # Searching
+impl Endpoint {
     /// Starts a search. [`Event::SearchHit`]s and one [`Event::SearchEnded`] follow.
     ///
     /// # Errors
@@ -135,7 +139,10 @@ impl Endpoint {
         self.view.advance(now);
         self.request_for(Request::matches(id, results), search::left_out).unwrap_or_default()
     }
+}
 
+/// # Topics
+impl Endpoint {
     /// Subscribes to the topics that match a [pattern](crate::subject). The subscription also
     /// receives this node's own publications. Each member starts sending when it learns of the
     /// subscription; see [`is_established`](Self::is_established).
@@ -334,7 +341,10 @@ impl Endpoint {
         let (services, cx) = &mut self.at(now);
         services.topics.publish_confirmed(cx, topic, payload.into(), requirement, overflow)
     }
+}
 
+/// # Queries
+impl Endpoint {
     /// Asks the recipients to run their handler with this [name](crate::subject). The query yields
     /// exactly one [reply](Self::poll_reply) per recipient, at the latest after the timeout. A
     /// member that has failed or [lacks](Member::lacks) support for queries is reported as silent
@@ -424,10 +434,14 @@ impl Endpoint {
     /// Answers a query with a reply of up to 1 MiB, or with an error text. The error text is
     /// truncated to 1 KiB. A second or a late answer is ignored.
     pub fn answer(&mut self, now: Duration, id: RequestId, result: Result<Bytes, String>) {
+        self.unanswered.on_answer(id);
         let (services, cx) = &mut self.at(now);
         services.queries.answer(cx, id, result);
     }
+}
 
+/// # Gauges
+impl Endpoint {
     /// Sets a gauge of this node. The [name](crate::subject) must not contain a wildcard. The value
     /// is rounded to nine decimal places. This call sends nothing.
     ///

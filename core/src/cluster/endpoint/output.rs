@@ -19,6 +19,9 @@ use crate::subject::Subject;
 
 /// The output of [`Endpoint::poll`]. Every node yields events; the other variants occur only if the
 /// application uses their service.
+///
+/// A query, a job, a commit and [`Event::StoreKeys`] each demand an answer. If that answer is missing
+/// after ten seconds, the node warns. A query with a longer timeout gets that time.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output {
@@ -83,14 +86,7 @@ impl RoundRobin {
 }
 
 impl Endpoint {
-    /// Returns the next output of any service. Services are polled round-robin, so a busy service
-    /// cannot starve the others. After each input, call this until it returns `None`, and then call
-    /// [`poll_transmit`](Self::poll_transmit).
-    ///
-    /// To read each service at its own pace, use [`poll_event`](Self::poll_event),
-    /// [`poll_readable`](Self::poll_readable) and similar methods instead. `poll` drains the same
-    /// queues as these methods.
-    pub fn poll(&mut self, now: Duration) -> Option<Output> {
+    pub(super) fn next_output(&mut self, now: Duration) -> Option<Output> {
         // Durable protocols hold back their output until their state is committed, so poll for a
         // commit first. Finished calls take precedence, however. The application may react to them
         // with new calls, and one commit can then store those as well.

@@ -19,6 +19,7 @@ use crate::cluster::placement::{
 };
 use crate::cluster::queries::CallError;
 
+/// # Placement
 impl Endpoint {
     /// Returns a table with the first `owners` owners of each key, chosen among the members with
     /// the tag `placement.NAME`. The table is cached until one of these members changes. Pass it to
@@ -106,6 +107,7 @@ impl Endpoint {
     /// must leave the shard unchanged. The node then emits a warning, and repeats the job in the
     /// next probe interval.
     pub fn finish_job(&mut self, now: Duration, id: JobId, result: Result<Bytes, String>) {
+        self.unanswered.on_job_finished(id);
         let (services, cx) = &mut self.at(now);
         services.placements.finish(cx, &mut services.queries, id, result);
         self.continue_placements();

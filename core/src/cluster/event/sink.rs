@@ -45,6 +45,10 @@ pub(crate) enum WarningKey {
     Ephemeral,
     DoesNotFit,
     Members,
+    Time,
+    Entropy,
+    Commit,
+    Unanswered(Discriminant<Warning>),
     Protocol(Lane, Discriminant<Problem>),
     Placement(String, Discriminant<placement::Problem>),
 }

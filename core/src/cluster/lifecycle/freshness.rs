@@ -46,6 +46,9 @@ pub enum Stale {
     /// A writer has left the replica behind, because the node or its link is too slow.
     #[error("the node's replica lags behind the writes of another member, and is catching up")]
     MapLagging,
+    /// The driver's time has [gone back](crate::cluster::Warning::TimeWentBack), and has not caught up.
+    #[error("the node's time has gone back, so it detects no failures; use a monotonic clock")]
+    TimeWentBack,
 }
 
 /// Tracks the early signs of a network outage, and when the latest outage took place.
@@ -87,6 +90,9 @@ impl LifecycleView<'_> {
 
     /// Checks that the node has joined, reaches its cluster, and lists a live majority.
     pub(crate) fn check_contact(self) -> Result<(), Stale> {
+        if self.view.is_time_frozen {
+            return Err(Stale::TimeWentBack);
+        }
         self.reported_readiness().map_err(|cause| match cause {
             NotReady::Paused => Stale::Uncertain(Uncertainty::Resumed),
             cause => Stale::NotReady(cause),

@@ -98,6 +98,9 @@ pub enum NotReady {
     /// and has not refreshed its member list yet.
     #[error("the node was paused, and is refreshing its member list; try again in a moment")]
     Paused,
+    /// An earlier run had the node's address and epoch; see [`Warning::EpochReused`].
+    #[error("an earlier run of the node had the same epoch; restart it with a greater one")]
+    EpochReused,
 }
 
 /// What the node has observed of the network.
@@ -196,6 +199,8 @@ impl LifecycleView<'_> {
         let silence = silence_limit(view);
         if self.is_leaving() {
             Err(NotReady::Closed)
+        } else if view.is_epoch_reused {
+            Err(NotReady::EpochReused)
         } else if let Some(address) = connectivity.lost_address {
             Err(NotReady::AddressLost(address))
         } else if connectivity.has_invalid_certificate {

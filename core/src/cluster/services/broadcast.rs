@@ -180,6 +180,11 @@ impl Broadcast {
         is_free && self.prover(view, false).has_room() && self.prover(view, true).has_room()
     }
 
+    /// The number of messages that this node has sent.
+    pub(crate) fn sent(&self) -> u64 {
+        self.next
+    }
+
     pub(crate) fn is_confirming(&self) -> bool {
         !self.confirming.pending.is_empty()
     }
@@ -282,6 +287,9 @@ impl Broadcast {
         from: SocketPeer,
         message: reach::Message,
     ) {
+        if cx.view.is_epoch_reused && matches!(message, reach::Message::Have { .. }) {
+            return;
+        }
         self.process(cx, crate::Event::Message { from, message });
     }
 
@@ -364,6 +372,8 @@ impl Broadcast {
         PayloadTooLong::check(payload, cx.view.config.limits().message as u32)?;
         if cx.lifecycle.is_leaving() {
             return Err(SendError::Closed);
+        } else if cx.view.is_epoch_reused {
+            return Err(SendError::EpochReused);
         }
         let fits = cx.view.streams().has_room(payload.len());
         self.was_blocked |= !fits;

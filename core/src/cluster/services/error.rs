@@ -109,6 +109,7 @@ impl ServiceError {
 pub(super) fn check_usable(lifecycle: LifecycleView<'_>) -> Result<(), ServiceError> {
     match () {
         () if lifecycle.is_leaving() => Err(ServiceError::Closed),
+        () if lifecycle.view.is_epoch_reused => Err(SendError::EpochReused.into()),
         () if lifecycle.view.is_overlay() => Err(ServiceError::Overlay),
         () if lifecycle.view.config.client => Err(ServiceError::Client),
         () => Ok(()),

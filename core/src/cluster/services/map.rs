@@ -274,6 +274,7 @@ impl MapService {
             durable: storage.is_some(),
             unstored: storage.map_or(0, |storage| storage.unstored(replica)) as u64,
             store_error: storage.and_then(|storage| storage.error.clone()),
+            commit_overdue: storage.is_some_and(|storage| storage.is_overdue(view)),
             repairing_from: machine.source(),
             since_comparison: self.compared.map(|at| view.now - at),
             writes: machine.next_dot().counter,
@@ -644,7 +645,9 @@ impl Service for MapService {
         {
             expired.into_iter().for_each(|key| self.request(cx, Request::Expire(key)));
         }
-        self.storage.iter_mut().for_each(|storage| storage.review(cx.lifecycle));
+        if let Some(storage) = &mut self.storage {
+            storage.review(cx, self.protocol.machine.replica());
+        }
         self.owners.retry_postponed();
         self.restore_ephemeral(cx);
         self.clocks.review(cx);

@@ -60,6 +60,11 @@ pub enum SendError {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
+    /// An earlier run had the node's address and [epoch](crate::cluster::Warning::EpochReused).
+    #[error(
+        "an earlier run of the node had the same epoch, so nothing was sent; restart it with a greater one"
+    )]
+    EpochReused,
 }
 
 impl SendError {

@@ -41,7 +41,7 @@ impl fmt::Display for Unconfirmed {
 /// Checks that all messages of this node are acknowledged. `sent` is the number of messages that it
 /// has sent.
 pub(super) fn check(lifecycle: LifecycleView<'_>, sent: u64) -> Result<(), Unconfirmed> {
-    if sent > 0 && lifecycle.is_unjoined() {
+    if sent > 0 && (lifecycle.is_unjoined() || lifecycle.view.is_epoch_reused) {
         return Err(Unconfirmed { first: 0, last: sent - 1, silent: Vec::new() });
     }
     let view = lifecycle.view;

@@ -11,13 +11,10 @@ use core::time::Duration;
 
 use super::runner::Runner;
 use crate::cluster::context::Cx;
+use crate::cluster::event::ANSWER_TIMEOUT;
 
 /// The time after which a failed commit is tried again.
 const RETRY: Duration = Duration::from_secs(1);
-
-/// The disk is reported as failing if a commit takes longer than this. The value equals the default
-/// timeout of a call.
-const STALL: Duration = Duration::from_secs(10);
 
 /// States that must reach the disk; see [`Endpoint::poll_protocol_commit`](crate::cluster::Endpoint::poll_protocol_commit).
 #[non_exhaustive]
@@ -110,8 +107,12 @@ impl Storage {
     }
 
     pub(super) fn review(&mut self, cx: &mut Cx<'_>, runners: &mut [Runner]) {
-        if self.committing_since.is_some_and(|since| cx.now > since + STALL) {
-            self.fail(cx, runners, format!("a commit takes more than {STALL:?}; check the disk"));
+        if self.committing_since.is_some_and(|since| cx.now > since + ANSWER_TIMEOUT) {
+            let error = format!(
+                "a commit takes more than {ANSWER_TIMEOUT:?}; check the disk, or that an embedded \
+                 node calls `protocol_commit_finished`"
+            );
+            self.fail(cx, runners, error);
         }
     }
 

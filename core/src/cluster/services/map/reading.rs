@@ -94,6 +94,10 @@ pub struct MapStatus {
     /// The error of the latest commit to the store, if it failed. After the node has stopped, this
     /// explains why the store may lack the last changes.
     pub store_error: Option<String>,
+    /// Whether changes have waited for their commit for over ten seconds, for example because the
+    /// disk hangs. The node still accepts writes, but a crash would lose its copy of them.
+    #[serde(default)]
+    pub commit_overdue: bool,
     /// The member from which the node is pulling differences.
     #[serde(skip)]
     pub repairing_from: Option<SocketPeer>,

@@ -15,9 +15,12 @@ use super::Machine;
 use super::format::{self, Record, Snapshot};
 use crate::SocketPeer;
 use crate::cluster::Warning;
-use crate::cluster::event::sink::EventSink;
+use crate::cluster::context::Cx;
+use crate::cluster::event::ANSWER_TIMEOUT;
+use crate::cluster::event::sink::{EventSink, WarningKey};
 use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::lifecycle::{LifecycleView, StoredMembers};
+use crate::cluster::view::NodeView;
 use crate::protocols::map::{Interval, Message, Replica, Seen};
 
 /// Writes and repairs wait for the disk when this many changed keys are unstored. Tracking this
@@ -78,6 +81,8 @@ pub(super) struct Storage {
     intervals: BTreeSet<Interval>,
     pub(super) error: Option<String>,
     retry_at: Duration,
+    /// The [running time](NodeView::running_time) since which a commit has been due or in progress.
+    waiting_since: Option<Duration>,
     /// An anti-entropy answer that waits for the disk, with its sender and its deadline.
     deferred: Option<(SocketPeer, Message<SocketPeer>, Duration)>,
 }
@@ -109,6 +114,7 @@ impl Storage {
             intervals: BTreeSet::new(),
             error: None,
             retry_at: Duration::ZERO,
+            waiting_since: None,
             deferred: None,
         }
     }
@@ -205,9 +211,23 @@ impl Storage {
         self.has_new_members = true;
     }
 
-    pub(super) fn review(&mut self, lifecycle: LifecycleView<'_>) {
-        let was_settled = mem::replace(&mut self.is_settled, lifecycle.is_settled());
+    pub(super) fn is_overdue(&self, view: &NodeView) -> bool {
+        self.waiting_since.is_some_and(|since| view.running_time > since + ANSWER_TIMEOUT)
+    }
+
+    pub(super) fn review(&mut self, cx: &mut Cx<'_>, replica: &Replica) {
+        let was_settled = mem::replace(&mut self.is_settled, cx.lifecycle.is_settled());
         self.has_new_members |= !(was_settled && self.is_settled);
+        // A driver whose disk hangs may not even poll for the next commit.
+        let is_due = self.stored.checksum != Some(format::checksum(replica));
+        if is_due || self.committing.is_some() {
+            self.waiting_since.get_or_insert(cx.view.running_time);
+        } else {
+            self.waiting_since = None;
+        }
+        if self.is_overdue(cx.view) {
+            cx.events.warn_about(cx.now, WarningKey::Commit, Warning::CommitOverdue);
+        }
     }
 
     pub(super) fn poll(&mut self, lifecycle: LifecycleView<'_>, map: &Machine) -> Option<Commit> {
@@ -232,6 +252,7 @@ impl Storage {
             return None;
         }
         let members = members.unwrap_or_else(|| self.stored.members.clone());
+        self.waiting_since.get_or_insert(view.running_time);
         Some(self.begin(&view.config.label, replica, members, is_complete))
     }
 
@@ -243,6 +264,7 @@ impl Storage {
         result: Result<(), &dyn fmt::Display>,
     ) -> bool {
         let committing = self.committing.take();
+        self.waiting_since = None;
         let Err(error) = result else {
             let Some((_, state)) = committing else { return false };
             self.stored = state;
