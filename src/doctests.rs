@@ -10,6 +10,7 @@ macro_rules! pages {
 pages! {
     Readme: "README.md",
     Paper: "docs/paper.md",
+    Library: "docs/library.md",
     Embedding: "docs/embedding.md",
     Map: "docs/map.md",
     Topics: "docs/topics.md",
