@@ -2,10 +2,13 @@
 
 mod bottlenecks;
 mod clocks;
+mod damage;
 mod failures;
 mod history;
+mod mail;
 #[cfg(feature = "encryption")]
 mod memory;
+mod misuse;
 mod mtu;
 mod order;
 mod output;

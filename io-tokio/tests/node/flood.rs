@@ -8,16 +8,11 @@ use std::{env, fs};
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{Rng, RngExt, SeedableRng};
-use rumormill_core::rumor::Notice;
-use rumormill_core::stacks::broadcast::{Broadcast, Request};
 use rumormill_core::wire::VERSION;
-use rumormill_core::{Neighborhood, Node, SocketPeer, Ticks};
-use rumormill_tokio::{Bound, Handle, Notices};
+use rumormill_tokio::cluster::{Cluster, Event, Events};
 use tokio::task::spawn_blocking;
 
-use crate::support::{LOOPBACK, broadcast, config, ring, soon};
-
-type Stack = Broadcast<SocketPeer>;
+use crate::support::{LOOPBACK, ring, soon};
 
 const NODES: usize = 5;
 
@@ -71,37 +66,31 @@ fn flood(to: &[SocketAddr], seed: u64, end: Instant) -> u64 {
 }
 
 /// Each node broadcasts a word, and all others deliver it.
-async fn assert_complete(nodes: &[Handle<Stack>], notices: &mut [Notices<Stack>], word: &str) {
+async fn assert_complete(nodes: &[Cluster], events: &mut [Events], word: &'static str) {
     for node in nodes {
-        node.request(Request::broadcast(word.to_owned().into())).await.expect("it runs");
+        soon(node.broadcast(word)).await.expect("it runs");
     }
-    for notices in notices {
+    for events in events {
         let mut missing = NODES - 1;
         while missing > 0 {
-            if let Some(Notice::Delivered(rumor)) = soon(notices.next()).await {
-                missing -= usize::from(rumor.payload == word);
+            if let Event::Message { payload, .. } = soon(events.next()).await.expect("it runs") {
+                missing -= usize::from(payload == word);
             }
         }
     }
 }
 
 async fn survives(duration: Duration) {
-    let mut sockets = Vec::new();
+    let mut nodes = Vec::new();
     for _ in 0..NODES {
-        let bound = Bound::bind(config()).await.and_then(|bound| bound.with_keys(ring(1)));
-        sockets.push(bound.expect("a free port"));
+        let seed = nodes.first().map(Cluster::address);
+        let builder = Cluster::builder().bind(LOOPBACK).keys(ring(1)).seeds(seed);
+        nodes.push(builder.join().await.expect("it joins"));
     }
-    let peers: Vec<_> = sockets.iter().map(Bound::peer).collect();
-    let start = |socket: Bound| {
-        let view = Neighborhood::of(socket.peer(), peers.iter().copied());
-        socket.spawn(Node::new(view, broadcast(NODES as u32, Ticks(50)))).expect("it starts")
-    };
-    let mut nodes: Vec<_> = sockets.into_iter().map(start).collect();
-    let mut notices: Vec<_> =
-        nodes.iter_mut().map(|node| node.notices().expect("the first call")).collect();
-    assert_complete(&nodes, &mut notices, "before").await;
+    let mut events = Vec::from_iter(nodes.iter().map(Cluster::events));
+    assert_complete(&nodes, &mut events, "before").await;
 
-    let to: Arc<[_]> = peers.iter().map(SocketPeer::address).collect();
+    let to: Arc<[_]> = nodes.iter().map(Cluster::address).collect();
     let sent = Arc::new(AtomicU64::new(0));
     let mut before = None;
     // The first part brings all buffers to their full size.
@@ -120,9 +109,9 @@ async fn survives(duration: Duration) {
     if let (Some(before), Some(after)) = (before, after) {
         assert!(after < before + GROWTH, "the memory grew from {before} to {after} bytes");
     }
-    assert_complete(&nodes, &mut notices, "after").await;
+    assert_complete(&nodes, &mut events, "after").await;
     for node in nodes {
-        let incoming = node.shutdown().await.expect("it ends").counters.incoming;
+        let incoming = node.metrics().counters.incoming;
         assert!(incoming.refused.total() > 100 && incoming.refused.forged > 0, "{incoming:?}");
     }
 }

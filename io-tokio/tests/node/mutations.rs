@@ -1,4 +1,7 @@
-//! Valid frames of both protocols of the `Broadcast` stack, truncated, bit-flipped and recombined.
+//! Valid datagrams, truncated, bit-flipped and recombined. This file covers the low-level driver
+//! with the `Broadcast` stack, and `cluster` covers the complete node.
+
+mod cluster;
 
 use std::ops::Range;
 

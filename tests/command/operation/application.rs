@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fs;
+use std::time::Duration;
 
 use rumormill::agent::{self, HttpOptions, SocketError};
 use rumormill::cluster::{Cluster, Event, MemoryNetwork, Warning};
@@ -200,6 +201,30 @@ fn the_failing_disk_of_a_protocol_shows_in_the_status_and_the_probe() -> Result 
     assert_eq!((get(&site, "/ready").0, get(&site, "/live").0), (503, 200));
     assert!(get(&site, "/metrics").2.contains("protocol_store_failed{protocol=\"ledger\"} 1\n"));
     Ok(())
+}
+
+#[test]
+fn the_status_and_the_metrics_show_an_overdue_commit() -> Result {
+    let nodes = Nodes::of("overdue");
+    let runtime = Builder::new_current_thread().enable_all().start_paused(true).build()?;
+    runtime.block_on(async {
+        let network = MemoryNetwork::new(1);
+        network.simulate_disks();
+        let cluster = Cluster::builder().network(&network).data_dir("data").join().await?;
+        network.set_disk_latency(cluster.address(), Duration::MAX);
+        cluster.map().put("key", "").await?;
+        tokio::time::sleep(Duration::from_secs(12)).await;
+        tokio::time::resume();
+
+        agent::serve_control_socket_in(&cluster, &nodes.sockets)?;
+        let site = agent::serve_http(&cluster, "127.0.0.1:0").await?.address().to_string();
+        let asking = tokio::task::spawn_blocking(move || {
+            let status = nodes.ask(&["status"], "");
+            assert!(status.out.contains("durable; a commit is overdue"), "{status:?}");
+            assert!(get(&site, "/metrics").2.contains("\nrumormill_map_commit_overdue 1\n"));
+        });
+        Ok(asking.await?)
+    })
 }
 
 #[test]

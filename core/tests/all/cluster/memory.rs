@@ -18,7 +18,7 @@ use rumormill_core::stacks::standard::Standard;
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Epoch, SocketPeer};
 
-use super::output::Mail;
+use super::mail::Mail;
 use super::{MS, address};
 use crate::counting::HEAP;
 

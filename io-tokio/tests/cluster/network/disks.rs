@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_tokio::cluster::map::StoreError;
-use rumormill_tokio::cluster::{Cluster, JoinError, MemoryNetwork, Outcome};
+use rumormill_tokio::cluster::{Cluster, Event, JoinError, MemoryNetwork, Outcome, Warning};
 use tokio::time::sleep;
 
 use crate::support::*;
@@ -75,5 +75,36 @@ async fn two_spellings_of_a_path_name_the_same_directory() -> Result {
     assert!(matches!(a.map().put("kept", "").stored().await?, Outcome::Met(_)));
     network.crash(a.address()).await?;
     assert_eq!(keys(&node(&network).data_dir("./a").join().await?), ["kept"]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_disk_is_reported_but_a_pause_or_a_jump_of_the_clock_is_not() -> Result {
+    let network = MemoryNetwork::new(1);
+    network.simulate_disks();
+    let a = node(&network).data_dir("a").join().await?;
+    let mut events = a.events();
+    let mut warnings = || {
+        let events = std::iter::from_fn(|| events.try_next());
+        Vec::from_iter(events.filter(|it| matches!(it, Event::Warning(_))))
+    };
+    sleep(secs(10)).await;
+    network.set_disk_latency(a.address(), Duration::MAX);
+    a.map().put("key", "").await?;
+    for offset in [-3_600_000, 3_600_000] {
+        network.set_clock_offset(a.address(), offset);
+        sleep(secs(2)).await;
+    }
+    network.pause(a.address())?;
+    sleep(secs(60)).await;
+    network.resume(a.address())?;
+    sleep(secs(2)).await;
+    assert_eq!(warnings(), []);
+
+    sleep(secs(8)).await;
+    assert_eq!(warnings(), [Event::Warning(Warning::CommitOverdue)]);
+    assert!(a.map().status().commit_overdue);
+    network.set_disk_latency(a.address(), Duration::ZERO);
+    until(|| !a.map().status().commit_overdue).await;
     Ok(())
 }

@@ -7,6 +7,7 @@ use rumormill_core::cluster::{Event, Warning};
 use super::cluster::Cluster;
 use super::process::Pid;
 use super::workload;
+use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
 use crate::stress::hosted::Monitor;
 use crate::stress::oracles::Oracles;
@@ -85,6 +86,17 @@ pub(super) fn handle(
             Event::SearchEnded(id) => oracles.searches.check_end_of_search(cluster, pid, *id)?,
             Event::SizeSampled(size) => oracles.overlay.check_sampled_size(cluster, pid, size)?,
             Event::Removed(_) => cluster.coverage.count(Counter::Shuffled),
+            Event::Warning(
+                warning @ (Warning::EpochReused(_)
+                | Warning::TimeWentBack(_)
+                | Warning::EqualEntropy(_)),
+            ) => {
+                let name = &cluster.processes[pid].name;
+                return Err((
+                    Invariant::Events,
+                    format!("{name} blames its correct driver: {warning}"),
+                ));
+            }
             Event::Warning(Warning::MapFull) => cluster.coverage.count(Counter::ReplicaFull),
             Event::StoreKeys { .. } => {
                 let process = &mut cluster.processes[pid];

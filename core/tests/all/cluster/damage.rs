@@ -1,0 +1,33 @@
+//! Endpoints survive damage to their real traffic.
+
+mod traffic;
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{Rng, SeedableRng};
+
+use super::mail;
+
+#[test]
+fn the_undamaged_traffic_uses_every_service() {
+    let report = traffic::run(&[]);
+    assert_eq!(report.dropped, 0);
+    let services =
+        ["broadcast", "gauges", "hosting", "map", "placement", "queries", "search", "topics"];
+    assert_eq!(Vec::from_iter(report.services), services);
+}
+
+#[test]
+fn no_damage_makes_an_endpoint_panic_or_hang() {
+    let mut damaged = 0;
+    let mut dropped = 0;
+    for seed in 0..40 {
+        println!("seed {seed}");
+        let mut script = [0; 2000];
+        Xoshiro256PlusPlus::seed_from_u64(seed).fill_bytes(&mut script);
+        let report = traffic::run(&script);
+        damaged += report.damaged;
+        dropped += report.dropped;
+    }
+    // Some damage must pass the decoders, and reach the protocols.
+    assert!(dropped > 500 && damaged > dropped + 500, "{dropped} of {damaged} were dropped");
+}

@@ -1,0 +1,97 @@
+//! Restarts with the same epoch.
+
+use std::iter;
+
+use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::{Endpoint, Event, NotReady, Outcome, Requirement, SendError};
+use rumormill_core::{Epoch, SocketPeer};
+
+use super::{MS, Nodes, address, mentions, settled};
+
+/// Three nodes with the epoch 1, of which the last has sent this many broadcasts.
+fn after_broadcasts(count: usize) -> Nodes {
+    let mut nodes = settled(3);
+    for _ in 0..count {
+        nodes.all[2].broadcast(nodes.now, "old").expect("capacity");
+        nodes.wait(1000 * MS);
+    }
+    assert_eq!(nodes.read(0), count as u64);
+    nodes
+}
+
+fn restart(nodes: &mut Nodes, epoch: u64) {
+    let id = SocketPeer::new(address(2), Epoch(epoch));
+    let node = Endpoint::builder().seeds([address(0)]).start(id, &[9; 32], nodes.now);
+    nodes.all[2] = node.expect("valid settings");
+}
+
+/// Sends at the earliest moment at which the node gives a final answer.
+fn send(nodes: &mut Nodes) -> Result<(), SendError> {
+    let mut result = Ok(());
+    nodes.until(|nodes| {
+        result = nodes.all[2].send(nodes.now, "new", &Requirement::default()).map(drop);
+        !result.is_err_and(|it| it.is_transient())
+    });
+    result
+}
+
+#[test]
+fn a_reused_epoch_is_noticed_before_the_first_confirmed_message() {
+    for (count, has_left, downtime) in
+        [(1, false, 0), (10, false, 0), (1, false, 60), (1, true, 5), (1, false, 1000)]
+    {
+        let mut nodes = after_broadcasts(count);
+        match has_left {
+            true => nodes.all[2].leave(nodes.now, 1000 * MS),
+            false => nodes.all[2].abort(),
+        }
+        (0..10 * downtime).for_each(|_| nodes.pass(100 * MS));
+        restart(&mut nodes, 1);
+        assert_eq!(send(&mut nodes), Err(SendError::EpochReused), "{count}, {downtime} s");
+        assert!(mentions(&nodes.warnings(2), "epoch"));
+
+        let node = &mut nodes.all[2];
+        assert_eq!(node.readiness(), Err(NotReady::EpochReused));
+        assert_eq!(node.broadcast(nodes.now, ""), Err(SendError::EpochReused));
+        assert_eq!(node.publish(nodes.now, "topic", ""), Err(SendError::EpochReused.into()));
+        let write =
+            node.map_write_confirmed(nodes.now, &Write::put("key", ""), &Requirement::default());
+        assert!(write.is_err_and(|it| !it.is_transient()));
+    }
+}
+
+#[test]
+fn nothing_is_confirmed_whichever_datagram_of_the_join_is_lost() {
+    let mut accepted = 0;
+    for lost in 1..30 {
+        let mut nodes = after_broadcasts(3);
+        restart(&mut nodes, 1);
+        let mut datagrams = 0;
+        let mut has_sent = false;
+        for _ in 0..1500 {
+            has_sent =
+                has_sent || nodes.all[2].send(nodes.now, "new", &Requirement::default()).is_ok();
+            nodes.pass_losing(10 * MS, |_, _| {
+                datagrams += 1;
+                datagrams == lost
+            });
+        }
+        let node = &mut nodes.all[2];
+        let is_met = |it| matches!(it, Event::Outcome { outcome: Outcome::Met(_), .. });
+        assert!(!iter::from_fn(|| node.poll_event()).any(is_met), "{lost}");
+        assert_eq!(node.readiness(), Err(NotReady::EpochReused), "{lost}");
+        assert_eq!(node.flushed().is_err(), has_sent);
+        accepted += u32::from(has_sent);
+    }
+    assert!(accepted > 0, "no loss has delayed the detection");
+}
+
+#[test]
+fn a_greater_epoch_raises_no_alarm() {
+    let mut nodes = after_broadcasts(10);
+    restart(&mut nodes, 2);
+    assert_eq!(send(&mut nodes), Ok(()));
+    nodes.wait(20_000 * MS);
+    assert_eq!(nodes.read(0), 1);
+    assert_eq!(nodes.all[2].readiness(), Ok(()));
+}
