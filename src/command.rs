@@ -73,11 +73,11 @@ pub(crate) enum Command {
     #[cfg(unix)]
     Keys(control::keys::Arguments),
     Replay(node::replay::Arguments),
-    #[cfg(feature = "command")]
+    #[cfg(feature = "demo")]
     Check(verify::check::Arguments),
     #[cfg(feature = "command")]
     Exact(verify::exact::Arguments),
-    #[cfg(feature = "command")]
+    #[cfg(feature = "demo")]
     Explore(verify::explore::Arguments),
     #[cfg(feature = "command")]
     Simulate(Box<verify::simulate::Arguments>),
@@ -98,7 +98,7 @@ impl Command {
             logs::begin()?;
         }
         let shuts_down_gracefully = match self {
-            #[cfg(feature = "command")]
+            #[cfg(feature = "demo")]
             Self::Explore(_) => true,
             Self::Run(_) => true,
             _ => false,
@@ -122,7 +122,7 @@ impl Command {
         match self {
             #[cfg(feature = "demo")]
             Self::Demo(arguments) => verify::demo::run(&arguments),
-            #[cfg(feature = "command")]
+            #[cfg(feature = "demo")]
             Self::Check(arguments) => verify::check::run(&arguments),
             #[cfg(feature = "command")]
             Self::Exact(arguments) => verify::exact::run(&arguments),
@@ -130,7 +130,7 @@ impl Command {
             Self::Simulate(arguments) => verify::simulate::run(&arguments),
             #[cfg(feature = "stress")]
             Self::Stress(arguments) => stress::run(&arguments),
-            #[cfg(feature = "command")]
+            #[cfg(feature = "demo")]
             Self::Explore(arguments) => verify::explore::run(&arguments),
             Self::Run(arguments) => node::run::run(&arguments),
             #[cfg(unix)]

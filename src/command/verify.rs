@@ -2,13 +2,11 @@
 
 mod common;
 
-#[cfg(feature = "command")]
 pub(super) mod check;
 pub(super) mod cluster;
 pub(super) mod demo;
 #[cfg(feature = "command")]
 pub(super) mod exact;
-#[cfg(feature = "command")]
 pub(super) mod explore;
 #[cfg(feature = "command")]
 pub(super) mod simulate;

@@ -7,7 +7,8 @@ const DETERMINISTIC: [&str; 3] = ["check", "exact", "simulate"];
 
 /// The arguments of a command line, if it runs one of the deterministic subcommands.
 fn arguments(line: &str) -> Option<Vec<&str>> {
-    let words = line.strip_prefix("rumormill ").or_else(|| line.strip_prefix("cargo run -- "))?;
+    let programs = ["rumormill ", "cargo run -- ", "target/demo/rumormill "];
+    let words = programs.iter().find_map(|program| line.strip_prefix(program))?;
     let words: Vec<_> = words.split(' ').collect();
     DETERMINISTIC.contains(&words[0]).then_some(words)
 }

@@ -35,6 +35,21 @@ mod protocols {
     pub(crate) use periodic_gossip::suites;
 }
 
+/// The paper's formulas. `cargo demo` omits the paper's algorithms.
+#[cfg(demo_only)]
+pub mod as_printed {
+    pub mod dissemination;
+    mod figures;
+
+    pub use figures::{Figure, figures};
+
+    /// Returns no suites in this build.
+    #[must_use]
+    pub fn catalogue() -> Vec<crate::Suite> {
+        Vec::new()
+    }
+}
+
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -260,7 +275,6 @@ impl SeededBug {
 ///
 /// The title of the trace names its protocol as `SUITE` or `SUITE+BUG`. Returns `None` if there is
 /// no such suite or bug.
-#[cfg(not(demo_only))]
 #[must_use]
 pub fn replay(title: &Title, entries: &[u8]) -> Option<Result<Replayed, ReplayError>> {
     let (suite, bug) = match title.machine.split_once('+') {

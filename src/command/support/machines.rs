@@ -26,9 +26,9 @@ pub(crate) fn replay_any(title: &Title, entries: &[u8]) -> Option<Result<Replaye
         BROADCAST => Some(replay::<SocketPeer, Broadcast<SocketPeer>>(entries)),
         MEMBER => Some(replay::<SocketPeer, Member<SocketPeer>>(entries)),
         MACHINE => Some(replay::<SocketPeer, Standard<SocketPeer>>(entries)),
-        #[cfg(feature = "command")]
+        #[cfg(feature = "demo")]
         _ => rumormill::suites::replay(title, entries),
-        #[cfg(not(feature = "command"))]
+        #[cfg(not(feature = "demo"))]
         _ => None,
     }
 }

@@ -23,6 +23,12 @@ use crate::command::support::numbers::{count, rounded};
 use crate::command::support::output::{Output, command_line, file, mark};
 use crate::command::support::signals::exit_on_signal;
 
+/// Whether `cargo demo` has built this program; see `models/suites/build.rs`.
+const IS_DEMO_BUILD: bool = option_env!("SUITES_FOR_RUMORMILL_DEMO").is_some();
+
+const OMITTED_SUITES: &str = "the demo's build has only the suites of periodic gossip; `cargo run -- check --list` \
+    builds all suites, which takes several minutes";
+
 /// Model-check protocols: explore every state of a few nodes, with all faults and random draws
 ///
 /// A suite is a few nodes that run one protocol, with the faults that can occur and the properties that must hold.
@@ -90,6 +96,12 @@ impl Entry {
 pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
+    if IS_DEMO_BUILD && arguments.as_printed {
+        bail!(OMITTED_SUITES);
+    }
+    if IS_DEMO_BUILD && arguments.suites.is_empty() {
+        output.say(format_args!("Note: {OMITTED_SUITES}.\n"));
+    }
     if arguments.list {
         let all = if arguments.as_printed { as_printed::catalogue() } else { catalogue() };
         return list(output, &all);
@@ -171,6 +183,9 @@ pub(super) fn find_suites(names: &[String]) -> Result<Vec<Suite>> {
             None if found.iter().any(|suite| suite.name == *name) => {}
             None => {
                 let hint = suggestion(name, &all);
+                if IS_DEMO_BUILD {
+                    bail!("there is no suite `{name}` here; {hint}{OMITTED_SUITES}");
+                }
                 let list = command_line("check --list");
                 bail!("there is no suite `{name}`; {hint}`{list}` lists the suites")
             }

@@ -192,22 +192,12 @@ fn sum_up(output: Output, report: &Report) {
     ));
 }
 
-/// Builds a command line that suggests `check` or `explore` to the user. The reduced binary that
-/// `cargo demo` builds lacks these subcommands. In that binary, the suggestion uses `cargo run`,
-/// which builds the full one.
-fn checker_command_line(arguments: &str) -> String {
-    match cfg!(feature = "command") {
-        true => command_line(arguments),
-        false => format!("cargo run -- {arguments}"),
-    }
-}
-
 fn suggest(output: Output) {
     let next = [
         (command_line("run --help"), "start a node of your own"),
         (command_line("cluster --kill 0.4"), "crash 20 of 50 nodes, and watch the others recover"),
-        (checker_command_line("explore demo-4"), "walk through the states of part 1 in a browser"),
-        (checker_command_line("check --list"), "see what else is checked"),
+        (command_line("explore demo-4"), "walk through the states of part 1 in a browser"),
+        (command_line("check --list"), "see what else is checked"),
     ];
     let width = next.iter().map(|(line, _)| line.chars().count()).max().unwrap_or(0);
     output.say("\nNext:");
@@ -219,7 +209,7 @@ fn suggest(output: Output) {
 fn failures(check: &Report, run: &Outbreak, replay: &Replays) -> Vec<String> {
     let mut failures = run.failures();
     if !check.holds() {
-        let again = checker_command_line(&format!("check {SUITE} --stories"));
+        let again = command_line(&format!("check {SUITE} --stories"));
         failures.push(format!("the check fails; `{again}` shows how"));
     }
     failures.extend(replay.failure(run.nodes));
