@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
-use std::io::ErrorKind::{Interrupted, TimedOut, WouldBlock};
+use std::io::ErrorKind::{ConnectionReset, Interrupted, TimedOut, WouldBlock};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::num::NonZeroU16;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -93,6 +93,8 @@ where
             match self.socket.recv_from(&mut buffer) {
                 Ok((length, source)) => self.receive(&buffer[..length], source)?,
                 Err(error) if matches!(error.kind(), WouldBlock | TimedOut | Interrupted) => {}
+                // Windows reports here that an earlier datagram went to a closed port.
+                Err(error) if error.kind() == ConnectionReset => {}
                 Err(error) => return Err(error),
             }
         }

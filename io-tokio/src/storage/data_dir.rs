@@ -15,6 +15,7 @@ mod disk;
 mod file;
 mod guard;
 mod header;
+mod identity;
 mod location;
 mod retry;
 

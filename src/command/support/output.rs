@@ -8,6 +8,7 @@ mod stdout;
 use std::env;
 use std::fmt::Display;
 use std::io::{self, Write};
+use std::path::is_separator;
 use std::process;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -207,7 +208,7 @@ pub(crate) fn command_line(arguments: &str) -> String {
 
 /// Quotes an argument for a shell.
 pub(crate) fn quoted(argument: &str) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "-_./=:,+".contains(c);
+    let is_plain = |c: char| c.is_alphanumeric() || is_separator(c) || "-_.=:,+".contains(c);
     match !argument.is_empty() && argument.chars().all(is_plain) {
         true => argument.into(),
         false => format!("'{}'", argument.replace('\'', r"'\''")),

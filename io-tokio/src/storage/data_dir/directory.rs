@@ -1,11 +1,12 @@
 //! Locks a data directory, and resolves the paths of its files.
 
-use std::fs::{self, DirBuilder, File, Metadata, TryLockError};
-use std::io::{self, ErrorKind};
+use std::fs::{DirBuilder, File, TryLockError};
+use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use super::TARGET;
+use super::identity::{FileInfo, Identity};
 use super::location::{self, Location};
 use crate::system;
 
@@ -28,24 +29,6 @@ pub(super) struct Entry {
     target: Option<PathBuf>,
 }
 
-/// The device and inode of a file. They reveal that a path now names another file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Identity(u64, u64);
-
-impl Identity {
-    #[cfg(unix)]
-    pub(super) fn of(file: &Metadata) -> Self {
-        use std::os::unix::fs::MetadataExt;
-        Self(file.dev(), file.ino())
-    }
-
-    /// Other systems do not let an open file be replaced.
-    #[cfg(not(unix))]
-    pub(super) fn of(_: &Metadata) -> Self {
-        Self(0, 0)
-    }
-}
-
 impl Directory {
     /// Creates the directory if there is none.
     pub(super) fn lock(path: &Path) -> Result<Self, TryLockError> {
@@ -63,8 +46,8 @@ impl Directory {
     /// Locks the directory again if it, or its lock file, was removed.
     pub(super) fn keep_locked(&self) -> Result<(), TryLockError> {
         let mut held = system::lock(&self.lock);
-        let found = find(&self.path.join(LOCK)).map_err(TryLockError::Error)?;
-        if found.as_ref().map(Identity::of) != Some(held.1) {
+        let found = FileInfo::find(&self.path.join(LOCK)).map_err(TryLockError::Error)?;
+        if found.map(|it| it.identity) != Some(held.1) {
             *held = lock(&self.path)?;
             let path = self.path.display();
             tracing::warn!(target: TARGET, "the lock of {path} was removed; the node has locked it again");
@@ -83,9 +66,9 @@ impl Entry {
         self.directory.path.join(self.name)
     }
 
-    /// The metadata of whatever is at the file's path now.
-    pub(super) fn find_file(&self) -> io::Result<Option<Metadata>> {
-        find(&self.file())
+    /// Describes whatever is at the file's path now.
+    pub(super) fn find_file(&self) -> io::Result<Option<FileInfo>> {
+        FileInfo::find(&self.file())
     }
 
     /// Where to write a replacement for the file. A symbolic link is followed only if its target is
@@ -116,13 +99,6 @@ impl Entry {
     }
 }
 
-fn find(path: &Path) -> io::Result<Option<Metadata>> {
-    match fs::metadata(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        found => found.map(Some),
-    }
-}
-
 fn lock(directory: &Path) -> Result<(File, Identity), TryLockError> {
     let (file, identity) = lock_file(directory).map_err(TryLockError::Error)?;
     file.try_lock()?;
@@ -135,7 +111,8 @@ fn lock_file(directory: &Path) -> io::Result<(File, Identity)> {
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder.recursive(true).create(directory)?;
-    let file = File::options().create(true).append(true).open(directory.join(LOCK))?;
-    let identity = Identity::of(&file.metadata()?);
+    // Windows cannot lock a file that is open only for appending.
+    let file = File::options().create(true).read(true).append(true).open(directory.join(LOCK))?;
+    let identity = FileInfo::of(&file)?.identity;
     Ok((file, identity))
 }

@@ -1,7 +1,7 @@
 //! Commits to one file of the data directory, and rewrites the file if it is removed, replaced or
 //! damaged. Everything here blocks.
 
-use std::fs::{File, Metadata, TryLockError};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::iter;
 use std::path::PathBuf;
@@ -10,8 +10,9 @@ use rumormill_core::cluster::map::Commit;
 use tokio::time::Instant;
 
 use super::TARGET;
-use super::directory::{Entry, Identity};
+use super::directory::Entry;
 use super::file::{Fault, RecordFile, Records};
+use super::identity::{FileInfo, Identity};
 use super::location::Location;
 use super::retry::{Retry, Space};
 
@@ -67,7 +68,7 @@ enum State {
     Open(RecordFile, Identity),
     /// The file was removed, replaced or damaged. Holds the cause and the file's last known
     /// metadata. The file has been closed, so that the system can free its space.
-    Lost(Loss, Option<Metadata>),
+    Lost(Loss, Option<FileInfo>),
 }
 
 pub(super) struct Disk {
@@ -150,7 +151,7 @@ impl Disk {
         })?;
         let State::Open(_, identity) = self.state else { return Ok(()) };
         match self.entry.find_file()? {
-            Some(found) if Identity::of(&found) == identity => {}
+            Some(found) if found.identity == identity => {}
             Some(_) => self.lose(Loss::Replaced),
             None => self.lose(Loss::Removed),
         }
@@ -160,7 +161,7 @@ impl Disk {
     fn lose(&mut self, loss: Loss) {
         if let State::Open(file, _) = &mut self.state {
             file.abandon();
-            self.state = State::Lost(loss, file.metadata().ok());
+            self.state = State::Lost(loss, file.info().ok());
             self.failure = None;
         }
     }
@@ -179,7 +180,7 @@ impl Disk {
 
 impl State {
     fn open(file: RecordFile) -> io::Result<Self> {
-        let identity = Identity::of(&file.metadata()?);
+        let identity = file.info()?.identity;
         Ok(Self::Open(file, identity))
     }
 }
@@ -201,16 +202,17 @@ fn replace(
     location: &Location,
     image: &Commit,
     loss: &Loss,
-    former: Option<&Metadata>,
+    former: Option<&FileInfo>,
 ) -> Result<State, redb::Error> {
     let draft = location.create_draft()?;
     if let Some(former) = former {
         // Some file systems have no permissions.
-        let _ = draft.set_permissions(former.permissions());
+        let _ = draft.set_permissions(former.metadata.permissions());
     }
     let file = RecordFile::create(draft, image.records())?;
 
-    let version = |file: &Metadata| (Identity::of(file), file.len(), file.modified().ok());
+    let version =
+        |file: &FileInfo| (file.identity, file.metadata.len(), file.metadata.modified().ok());
     let worthless = former.filter(|_| matches!(loss, Loss::Damaged(_))).map(version);
     if entry.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
         let aside = location.set_aside()?;

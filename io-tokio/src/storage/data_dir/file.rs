@@ -1,6 +1,6 @@
 //! Reads and writes the records of one redb file. Panics in redb are caught and returned as errors.
 
-use std::fs::{File, Metadata};
+use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -12,6 +12,7 @@ use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 
 use super::copy_on_write::CopyOnWrite;
 use super::guard::{Condition, Guard};
+use super::identity::FileInfo;
 use super::{TARGET, header};
 use crate::runtime::panic_message;
 
@@ -70,8 +71,8 @@ impl RecordFile {
         Ok(Self { guard: Guard::new(file)?, database: None, was_touched: false, compacted: (0, 0) })
     }
 
-    pub(super) fn metadata(&self) -> io::Result<Metadata> {
-        self.guard.metadata()
+    pub(super) fn info(&self) -> io::Result<FileInfo> {
+        self.guard.info()
     }
 
     pub(super) fn read<T>(
@@ -127,14 +128,14 @@ impl RecordFile {
     }
 
     fn compact(&mut self, size: u64) -> Result<(), redb::Error> {
-        let length = self.metadata()?.len();
+        let length = self.guard.metadata()?.len();
         let (compacted, former_size) = self.compacted;
         let is_worthwhile = length >= 2 * compacted || 2 * size < former_size;
         if length > SLACK + 4 * size && is_worthwhile {
             // Recorded first, so that a failed compaction is not repeated at once.
             self.compacted = (length, size);
             self.with(|database| Ok(database.compact(CompactionMode::Balanced)?))?;
-            self.compacted = (self.metadata()?.len(), size);
+            self.compacted = (self.guard.metadata()?.len(), size);
         }
         Ok(())
     }

@@ -14,6 +14,7 @@ use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
 
 use super::header;
+use super::identity::FileInfo;
 use crate::system::lock;
 
 /// What other programs have done to the file.
@@ -58,6 +59,10 @@ impl Guard {
         let condition = Condition::Intact;
         let expected = Expected { header, length, modified: None, condition, is_read_only: false };
         Ok(Self(Arc::new(Inner { backend, file, expected: Mutex::new(expected) })))
+    }
+
+    pub(super) fn info(&self) -> io::Result<FileInfo> {
+        FileInfo::of(&self.0.file)
     }
 
     pub(super) fn metadata(&self) -> io::Result<Metadata> {
