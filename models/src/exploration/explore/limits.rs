@@ -20,9 +20,10 @@ pub struct Limits {
 }
 
 impl Default for Limits {
-    /// Sixteen million states, and 4 GB.
+    /// Sixteen million states, and 4 GB. On a 32-bit target, the memory limit is 1 GB.
     fn default() -> Self {
-        Self { states: 16_000_000, bytes: 4 << 30, first_refutation: false }
+        let gigabytes = if usize::BITS > 32 { 4 } else { 1 };
+        Self { states: 16_000_000, bytes: gigabytes << 30, first_refutation: false }
     }
 }
 

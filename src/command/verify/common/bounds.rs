@@ -7,13 +7,16 @@ use rumormill::suites::SuiteError;
 use crate::command::support::numbers::{count, rounded};
 use crate::command::support::output::progress::Progress;
 
+/// The memory limit of [`Limits::default`], as the help shows it.
+const DEFAULT_MEMORY: &str = if usize::BITS > 32 { "4G" } else { "1G" };
+
 #[derive(Args)]
 pub(crate) struct Bounds {
     /// Stop exploring a suite after this many states
     #[arg(long, value_name = "STATES", default_value_t = Limits::default().states)]
     max_states: usize,
     /// Stop exploring a suite that needs more memory than this, such as 500M or 4G
-    #[arg(long, value_name = "BYTES", default_value = "4G", value_parser = bytes)]
+    #[arg(long, value_name = "BYTES", default_value = DEFAULT_MEMORY, value_parser = bytes)]
     max_memory: usize,
 }
 
@@ -23,7 +26,8 @@ impl Bounds {
     }
 }
 
-/// Parses a number of bytes, with K, M or G for powers of 1024.
+/// Parses a number of bytes, with K, M or G for powers of 1024. The result is capped at the size of
+/// the address space.
 fn bytes(text: &str) -> Result<usize, String> {
     let (digits, unit) = match text.char_indices().last() {
         Some((end, 'k' | 'K')) => (&text[..end], 1 << 10),
@@ -31,8 +35,9 @@ fn bytes(text: &str) -> Result<usize, String> {
         Some((end, 'g' | 'G')) => (&text[..end], 1 << 30),
         _ => (text, 1),
     };
-    let bytes = digits.parse::<usize>().ok().and_then(|number| number.checked_mul(unit));
-    bytes.ok_or_else(|| "choose a number of bytes, such as 500M or 4G".into())
+    let bytes = digits.parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
+    let bytes = bytes.ok_or("choose a number of bytes, such as 500M or 4G")?;
+    Ok(bytes.try_into().unwrap_or(usize::MAX))
 }
 
 /// Shows the progress of an exploration on the terminal.
@@ -84,12 +89,13 @@ pub(crate) fn incomplete(error: SuiteError) -> Result<String, SuiteError> {
 
 #[cfg(test)]
 mod tests {
-    use super::bytes;
+    use super::*;
 
     #[test]
     fn sizes_have_units() {
         assert_eq!(bytes("123"), Ok(123));
-        assert_eq!(bytes("4G"), Ok(4 << 30));
+        assert_eq!(bytes("4G"), Ok(4_usize.saturating_mul(1 << 30)));
+        assert_eq!(bytes(DEFAULT_MEMORY), Ok(Limits::default().bytes));
         assert_eq!(bytes("500m"), Ok(500 << 20));
         for wrong in ["", "G", "4 G", "-1", "99999999999G"] {
             assert!(bytes(wrong).is_err(), "{wrong}");
