@@ -21,8 +21,9 @@ const CAPACITY: usize = 64;
 /// `writable` waits while at least this many bytes are queued.
 const MAX_BACKLOG: usize = 1 << 20;
 
-/// The largest atomic write to a pipe (`PIPE_BUF` on Linux).
-pub(crate) const ATOMIC: usize = 4096;
+/// The largest atomic write to a pipe (`PIPE_BUF`). macOS and the BSDs have the minimum that POSIX
+/// requires.
+pub(crate) const ATOMIC: usize = if cfg!(target_os = "linux") { 4096 } else { 512 };
 
 /// How long the process waits for its output to be read after a shutdown signal. This is enough for
 /// a reader that is not stalled, even on a busy host.
@@ -96,11 +97,25 @@ pub(crate) fn read_position() -> ReadPosition {
     // A write to a full pipe completes only after the reader has consumed a whole page, which takes
     // a slow reader long. So also look at the pipe's fill level, which changes with every byte
     // read.
-    #[cfg(unix)]
-    let unread = rustix::io::ioctl_fionread(io::stdout()).ok();
-    #[cfg(not(unix))]
-    let unread = None;
+    let unread = unread_bytes();
     ReadPosition(STDOUT.lock().writes, unread)
+}
+
+#[cfg(all(unix, not(target_vendor = "apple")))]
+fn unread_bytes() -> Option<u64> {
+    rustix::io::ioctl_fionread(io::stdout()).ok()
+}
+
+/// On macOS, `FIONREAD` gives 0 for the writing end of a pipe. The size of that end is the pipe's
+/// fill level (`pipe_stat` in XNU).
+#[cfg(target_vendor = "apple")]
+fn unread_bytes() -> Option<u64> {
+    nix::sys::stat::fstat(io::stdout()).ok()?.st_size.try_into().ok()
+}
+
+#[cfg(not(unix))]
+fn unread_bytes() -> Option<u64> {
+    None
 }
 
 /// Like [`enqueue`], but asynchronous. It can be cancelled while it waits.
