@@ -14,6 +14,10 @@ const RSA_LENGTHS: RangeInclusive<usize> = 273..=1045;
 const CURVES: [&[u8]; 2] =
     [b"\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07", b"\x06\x05\x2b\x81\x04\x00\x22"];
 
+/// The object identifier `prime-field`, in DER. It occurs only in explicit curve parameters (RFC 3279,
+/// section 2.3.5).
+const PRIME_FIELD: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x01\x01";
+
 /// Whether signatures can be verified with a key, given the contents of its `SubjectPublicKeyInfo`.
 pub(super) fn can_verify_with(key_info: &[u8]) -> bool {
     let [_sequence, length, rest @ ..] = key_info else { return false };
@@ -27,7 +31,16 @@ pub(super) fn can_verify_with(key_info: &[u8]) -> bool {
 
 /// Whether a private key in DER names P-256 or P-384 as its curve.
 pub(super) fn has_supported_curve(key: &[u8]) -> bool {
-    CURVES.iter().any(|curve| key.windows(curve.len()).any(|it| it == *curve))
+    CURVES.iter().any(|curve| contains(key, curve))
+}
+
+/// Whether a key or a certificate in DER lists the parameters of its curve instead of naming it.
+pub(super) fn has_explicit_curve(der: &[u8]) -> bool {
+    contains(der, PRIME_FIELD)
+}
+
+fn contains(der: &[u8], identifier: &[u8]) -> bool {
+    der.windows(identifier.len()).any(|it| it == identifier)
 }
 
 #[cfg(test)]
@@ -40,6 +53,7 @@ mod tests {
         #[test]
         fn random_bytes_are_no_supported_key(bytes: Vec<u8>) {
             prop_assert!(!can_verify_with(&bytes) && !has_supported_curve(&bytes));
+            prop_assert!(!has_explicit_curve(&bytes));
         }
     }
 }

@@ -27,7 +27,8 @@ pub(super) struct OtherName {
 #[derive(Debug, thiserror::Error)]
 #[error(
     "is from {0}, whose key is not supported; a CA needs P-256, P-384, Ed25519, or RSA with 2048 to 8192 bits \
-     (not the key type RSA-PSS)"
+     (not the key type RSA-PSS); to avoid explicit curve parameters, create the key with \
+     `-pkeyopt ec_param_enc:named_curve`"
 )]
 pub(super) struct UnsupportedCa(pub(super) String);
 

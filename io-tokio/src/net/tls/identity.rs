@@ -37,8 +37,12 @@ impl Identity {
             .map_err(|error| causes::in_file(certificate, &causes::convert(error)))?;
         let private_key = Pem::read(key)?.private_key()?;
         let has_supported_curve = algorithms::has_supported_curve(private_key.secret_der());
+        let has_explicit_curve =
+            [private_key.secret_der(), &chain[0]].into_iter().any(algorithms::has_explicit_curve);
         let cause = match CertifiedKey::from_der(chain, private_key, &PROVIDER) {
             Ok(certified) => return Ok(Self(Arc::new(certified))),
+            Err(_) if has_explicit_curve => "the key or its certificate has explicit curve parameters, as the openssl of \
+                macOS writes them; create both again, and add `-pkeyopt ec_param_enc:named_curve` for the key".into(),
             Err(Error::InconsistentKeys(_)) => format!(
                 "it is not the key of the first certificate in {}; that file has the own certificate first, and then its \
                  intermediate CAs",
