@@ -1,8 +1,11 @@
 //! `rumormill cluster`.
 
+use std::fs::File;
+use std::os::fd::AsFd;
+
 use serde_json::Value;
 
-use crate::process::{Finished, finish};
+use crate::process::{Finished, Lines, finish, for_terminal};
 
 fn last<'a>(document: &'a Value, rows: &str) -> &'a Value {
     document[rows].as_array().and_then(|rows| rows.last()).expect("a row")
@@ -73,16 +76,16 @@ fn a_share_that_cannot_crash_is_refused_with_the_range() {
     assert!(none.error().contains("--kill 0.2 of 2 nodes rounds to 0 nodes"), "{none:?}");
 }
 
-/// `script` runs the command on a terminal of its own. The test of the demo checks that no progress
-/// is shown without a terminal.
-#[cfg(target_os = "linux")]
+/// The test of the demo checks that no progress is shown without a terminal.
 #[test]
 fn a_long_wait_shows_its_progress_on_a_terminal() {
-    let cluster = "cluster --nodes 3 --view 2 --period-ms 100";
-    let on_a_terminal = format!("{} {cluster}", env!("CARGO_BIN_EXE_rumormill"));
-    let mut script = std::process::Command::new("script");
-    script.args(["--quiet", "--return", "--command", &on_a_terminal, "/dev/null"]);
-    let output = script.stdin(std::process::Stdio::null()).output().expect("a terminal");
-    let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("2 s  estimating the cluster size"), "{text}");
+    let (terminal, end) = pty_process::blocking::open().expect("a pseudo-terminal");
+    let arguments = "cluster --nodes 3 --view 2 --period-ms 100".split(' ');
+    let cluster = for_terminal(env!("CARGO_BIN_EXE_rumormill")).args(arguments);
+    let mut cluster = cluster.spawn(end).expect("it starts");
+    // The terminal stays open until the exit, since closing it would send SIGHUP.
+    let screen = terminal.as_fd().try_clone_to_owned().expect("another handle");
+    let text = Lines::of(File::from(screen)).rest();
+    assert!(cluster.wait().expect("it ends").success(), "{text}");
+    assert!(text.contains("2 s  estimating the cluster size"), "{text}");
 }

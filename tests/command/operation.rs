@@ -21,7 +21,6 @@ mod variables;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -29,7 +28,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::process::{Finished, LIMIT, Running, command, folder};
+use crate::process::{Finished, LIMIT, Running, command, connect_unix, folder};
 use crate::run::address;
 
 /// Nodes of a test, which have their sockets in a folder of their own.
@@ -308,7 +307,7 @@ fn the_folder_of_the_sockets_may_have_a_long_path() {
 
 /// Sends a line to the socket of a node, and returns the lines of the answer.
 fn raw(socket: &Path, line: &[u8]) -> Vec<String> {
-    let mut stream = UnixStream::connect(socket).expect("a node");
+    let mut stream = connect_unix(socket).expect("a node");
     // The node may end the connection before it has read everything.
     let _cut_off = stream.write_all(line);
     let _ended = stream.shutdown(std::net::Shutdown::Write);
@@ -339,7 +338,7 @@ fn bad_requests_get_the_reason_and_the_node_runs_on() {
     assert!(two.len() == 2 && two[1].contains("\"refused_clients\":7"), "{two:?}");
 
     // Open more idle connections than the node has slots.
-    let idle: Vec<_> = (0..70).map(|_| UnixStream::connect(&socket).expect("a node")).collect();
+    let idle: Vec<_> = (0..70).map(|_| connect_unix(&socket).expect("a node")).collect();
     assert!(raw(&socket, b"{\"members\":{}}\n")[0].starts_with("{\"members\""));
     let evicted = BufReader::new(&idle[0]).lines().next();
     assert!(evicted.is_some_and(|line| line.is_ok_and(|it| it.contains("too many clients"))));

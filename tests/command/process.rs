@@ -1,16 +1,21 @@
 //! Starts the command under test as a process, feeds its input, and waits for its output.
 
+#[path = "../../src/agent/control/short_path.rs"]
+mod short_path;
+
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+
+use self::short_path::ShortPath;
 
 /// After this time, a process counts as stuck. Our choice: far longer than anything should take.
 pub(crate) const LIMIT: Duration = Duration::from_secs(120);
@@ -65,6 +70,11 @@ pub(crate) fn folder(test: &str) -> PathBuf {
     let _first_run = fs::remove_dir_all(&folder);
     fs::create_dir_all(&folder).expect("a folder for the test");
     folder
+}
+
+/// Connects to a control socket, however long the path of the checkout is.
+pub(crate) fn connect_unix(socket: impl AsRef<Path>) -> io::Result<UnixStream> {
+    UnixStream::connect(ShortPath::to(socket.as_ref())?.path())
 }
 
 /// The writing end of a stream whose buffer is full, and its reading end.

@@ -88,12 +88,21 @@ async fn links_and_special_files_are_left_out() {
 }
 
 #[tokio::test]
-async fn names_that_are_not_text_or_too_long_are_left_out() {
-    let folder = folder("names");
+#[cfg_attr(target_vendor = "apple", ignore = "APFS refuses names that are not UTF-8")]
+async fn names_that_are_not_text_are_left_out() {
+    let folder = folder("binary-names");
     let no_text = OsStr::from_bytes(b"caf\xe9");
     touch(folder.join(no_text).with_extension("txt"));
     make(folder.join(no_text));
     touch(folder.join(no_text).join("in it"));
+    let files = opened(&folder).await;
+    assert_eq!(files.left_out(), LeftOut { not_text: 2, ..NOTHING });
+    assert_eq!(files.titles(), 0);
+}
+
+#[tokio::test]
+async fn names_that_are_too_long_are_left_out() {
+    let folder = folder("names");
     touch(folder.join("x".repeat(MAX_RESULT)));
     touch(folder.join("x".repeat(MAX_RESULT + 1)));
     make(folder.join("folder"));
@@ -101,7 +110,7 @@ async fn names_that_are_not_text_or_too_long_are_left_out() {
     touch(folder.join("folder").join("y".repeat(MAX_RESULT - 6)));
     touch(folder.join("\x1b[2J\n\u{202e}"));
     let files = opened(&folder).await;
-    assert_eq!(files.left_out(), LeftOut { not_text: 2, too_long: 2, ..NOTHING });
+    assert_eq!(files.left_out(), LeftOut { too_long: 2, ..NOTHING });
     assert_eq!((files.titles(), found(&files, "[2j").len()), (3, 1));
 }
 
@@ -139,7 +148,8 @@ async fn folders_that_cannot_be_read_are_left_out() {
     // The superuser can read even this folder.
     let locked_out = u64::from(fs::read_dir(&locked).is_err());
     // A path that is longer than the operating system allows, made of two halves.
-    let tower = ["n"; 10].map(|letter| letter.repeat(250)).join("/");
+    let path_max = if cfg!(target_os = "linux") { 4096 } else { 1024 };
+    let tower = ["n"; 10].map(|letter| letter.repeat(path_max / 20)).join("/");
     make(folder.join(&tower));
     make(folder.join("other").join(&tower));
     let top = folder.join(&tower).join("other");

@@ -13,12 +13,11 @@ mod prefix;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::os::unix::net::UnixStream;
 
 use serde_json::{Value, json};
 
 use super::{Nodes, members, raw};
-use crate::process::{Finished, LIMIT, Lines, Running, folder, for_terminal};
+use crate::process::{Finished, LIMIT, Lines, Running, connect_unix, folder, for_terminal};
 
 /// A node that `kv` talks to.
 struct Replica<'a> {
@@ -215,7 +214,7 @@ fn a_watch_has_a_snapshot_and_then_the_changes() {
 fn a_slow_watcher_skips_to_the_latest_value() {
     let nodes = Nodes::of("kv-slow-watch");
     let node = nodes.replica(&[]);
-    let mut watch = UnixStream::connect(nodes.socket(&node.at)).expect("a node");
+    let mut watch = connect_unix(nodes.socket(&node.at)).expect("a node");
     watch.set_read_timeout(Some(LIMIT)).expect("a time");
     watch.write_all(b"{\"watch\":{}}\n").expect("it listens");
     let mut lines = BufReader::new(watch).lines().map(|line| line.expect("a line"));

@@ -2,11 +2,11 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
-use std::os::unix::net::UnixStream;
 
 use serde_json::json;
 
 use super::Nodes;
+use crate::process::connect_unix;
 use crate::run::address;
 
 #[test]
@@ -116,7 +116,7 @@ fn lines_wait_for_room_after_any_number_of_confirmations() {
     const LINES: usize = 2000;
     let nodes = Nodes::of("many-proofs");
     let (mut sender, at) = nodes.node(&["--expected-size", "1"]);
-    let mut client = BufReader::new(UnixStream::connect(nodes.socket(&at)).expect("it listens"));
+    let mut client = BufReader::new(connect_unix(nodes.socket(&at)).expect("it listens"));
     let request = json!({"send": {"text": "a", "wanted": {"share": 1, "within_ms": 100}}});
     for _ in 0..CONFIRMATIONS {
         let mut answer = String::new();

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use super::Nodes;
-use crate::process::{LIMIT, Lines, Running, command, folder, full_stream};
+use crate::process::{LIMIT, Lines, Running, command, connect_unix, folder, full_stream};
 use crate::run::address;
 
 impl Nodes {
@@ -95,7 +95,7 @@ fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clie
     let (mut full, at) = nodes.node(&[]);
     nodes.fill(&mut full, &at);
     let send = |text| {
-        let mut client = UnixStream::connect(nodes.socket(&at)).expect("a node");
+        let mut client = connect_unix(nodes.socket(&at)).expect("a node");
         writeln!(client, r#"{{"send":{{"text":"{text}"}}}}"#).expect("it reads");
         client
     };

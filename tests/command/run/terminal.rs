@@ -10,7 +10,7 @@ use pty_process::blocking::{Pty, open};
 use super::node;
 use crate::process::{Lines, for_terminal};
 
-/// A shell with job control.
+/// A shell with job control. Its variable `PROGRAM` is the command under test.
 struct Terminal {
     shell: Child,
     keys: Pty,
@@ -20,7 +20,8 @@ struct Terminal {
 impl Terminal {
     fn open() -> Self {
         let (keys, end) = open().expect("a pseudo-terminal");
-        let shell = for_terminal("sh").arg("-i").spawn(end).expect("a shell");
+        let shell = for_terminal("sh").env("PROGRAM", env!("CARGO_BIN_EXE_rumormill"));
+        let shell = shell.arg("-i").spawn(end).expect("a shell");
         let screen = keys.as_fd().try_clone_to_owned().expect("another handle");
         Self { shell, keys, screen: Lines::of(File::from(screen)) }
     }
@@ -46,7 +47,7 @@ impl Drop for Terminal {
 fn a_node_runs_in_the_background_and_reads_lines_in_the_foreground() {
     let (mut other, at) = node(&[]);
     let mut terminal = Terminal::open();
-    let run = format!("{} run --bind 127.0.0.1:0 --join {at}", env!("CARGO_BIN_EXE_rumormill"));
+    let run = format!("\"$PROGRAM\" run --bind 127.0.0.1:0 --join {at}");
     terminal.types(&format!("{run} --period-ms 50 --upkeep-ms 50 &\n"));
     terminal.shows("joined: ");
     other.write_stdin(b"one\n");
@@ -78,7 +79,7 @@ fn a_node_runs_in_the_background_and_reads_lines_in_the_foreground() {
 fn a_mistyped_command_is_named_and_not_broadcast() {
     let (mut other, at) = node(&[]);
     let mut terminal = Terminal::open();
-    let run = format!("{} run --bind 127.0.0.1:0 --join {at}", env!("CARGO_BIN_EXE_rumormill"));
+    let run = format!("\"$PROGRAM\" run --bind 127.0.0.1:0 --join {at}");
     terminal.types(&format!("{run} --period-ms 50 --upkeep-ms 50\n"));
     terminal.shows("joined: ");
     terminal.types("/sizes\n /sizes\n");

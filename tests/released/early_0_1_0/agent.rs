@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Result, copy_of_data};
 use crate::command::has_every_field;
-use crate::process::{LIMIT, Running, command};
+use crate::process::{LIMIT, Running, command, connect_unix};
 
 /// The `# TYPE` line of each metric, and the beginning of each series.
 const METRICS: &str = include_str!("metrics.txt");
@@ -80,8 +79,7 @@ impl Pair {
     }
 
     pub(crate) fn control(&self, request: &Value) -> Result<Value> {
-        let mut socket =
-            UnixStream::connect(self.folder.join(format!("sockets/{}.sock", self.address)))?;
+        let mut socket = connect_unix(self.folder.join(format!("sockets/{}.sock", self.address)))?;
         socket.set_read_timeout(Some(LIMIT))?;
         socket.write_all(format!("{request}\n").as_bytes())?;
         let line = BufReader::new(socket).lines().next().ok_or("a response")??;

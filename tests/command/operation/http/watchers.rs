@@ -2,18 +2,20 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::{Nodes, TOKEN, ask, get};
 use crate::operation::members;
-use crate::process::{LIMIT, Running, piped};
+use crate::process::{LIMIT, Running, connect_unix, piped};
 use crate::run::address;
 
 /// The pause between health probes, which leaves the processors to the node.
 const BETWEEN_PROBES: Duration = Duration::from_millis(100);
+
+/// How many clients connect at once. macOS refuses a client if 128 others wait to be accepted.
+const BURST: usize = if cfg!(target_os = "linux") { 1000 } else { 100 };
 
 type Watcher = BufReader<Box<dyn Read + Send>>;
 
@@ -49,18 +51,21 @@ impl<'a> Node<'a> {
             write!(client, "GET /watch?prefix={prefix} HTTP/1.0\r\n\r\n").expect("it listens");
             Box::new(client)
         } else {
-            let mut client = UnixStream::connect(self.nodes.socket(&self.at)).expect("a node");
+            let mut client = connect_unix(self.nodes.socket(&self.at)).expect("a node");
             client.set_read_timeout(Some(LIMIT)).expect("a time");
             writeln!(client, r#"{{"watch":{{"prefix":"{prefix}"}}}}"#).expect("it listens");
             Box::new(client)
         })
     }
 
-    /// Watchers of all keys that connect at once, and have read their snapshots.
+    /// Watchers of all keys that connect in bursts, and have read their snapshots.
     fn watchers(&self, count: usize) -> Vec<Watcher> {
-        let mut all = Vec::from_iter((0..count).map(|number| self.watcher(number, "")));
-        for watcher in &mut all {
-            read_to(watcher, "end_of_snapshot");
+        let mut all = Vec::new();
+        for first in (0..count).step_by(BURST) {
+            all.extend((first..count).take(BURST).map(|number| self.watcher(number, "")));
+            for watcher in &mut all[first..] {
+                read_to(watcher, "end_of_snapshot");
+            }
         }
         all
     }
@@ -152,7 +157,7 @@ fn a_node_without_free_descriptors_warns_and_recovers() {
     let connect = |_| TcpStream::connect(&node.site).expect("a backlog");
     let remote = Vec::from_iter((0..48).map(connect));
     node.process.wait_for_stderr("the HTTP server cannot accept clients: Too many open files");
-    let connect = |_| UnixStream::connect(nodes.socket(&node.at)).expect("a backlog");
+    let connect = |_| connect_unix(nodes.socket(&node.at)).expect("a backlog");
     let local = Vec::from_iter((0..48).map(connect));
     node.process.wait_for_stderr("the control socket cannot accept clients: Too many open files");
     drop((remote, local));

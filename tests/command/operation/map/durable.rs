@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
-use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
 use std::{fs, thread};
@@ -11,7 +10,7 @@ use rumormill::cluster::{Cluster, MemoryNetwork};
 use serde_json::{Value, json};
 
 use super::{Nodes, members};
-use crate::process::{LIMIT, Running, folder};
+use crate::process::{LIMIT, Running, connect_unix, folder};
 use crate::run::address;
 
 /// A loopback address on which no other test can take the port of a node that is down.
@@ -112,7 +111,7 @@ struct Stored {
 
 /// Writes until the node is killed. Returns whether a write was in flight then.
 fn write_until_killed(socket: &Path, name: &str, at_least: u32, report: &Sender<Stored>) -> bool {
-    let Ok(mut node) = UnixStream::connect(socket).map(BufReader::new) else { return false };
+    let Ok(mut node) = connect_unix(socket).map(BufReader::new) else { return false };
     let wanted = json!({"share": 1, "at_least": at_least, "stored": true, "within_ms": 60_000});
     for key in (0_u32..).map(|number| format!("{name}/{number}")) {
         let put = json!({"put": {"key": key, "text": key, "wanted": wanted}}).to_string() + "\n";
