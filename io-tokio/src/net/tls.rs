@@ -105,12 +105,29 @@ impl fmt::Debug for TlsError {
 
 /// A folder with the certificates and keys of `ca`, and of a node with the name `a`.
 #[cfg(all(test, unix))]
-pub(crate) fn certificates() -> io::Result<tempfile::TempDir> {
+pub(crate) fn certificates() -> Result<tempfile::TempDir, Box<dyn std::error::Error>> {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt;
+
+    use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+
+    let mut ca = CertificateParams::default();
+    ca.distinguished_name.push(DnType::CommonName, "ca");
+    ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&rcgen::PKCS_ED25519)?)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ED25519)?;
+    let certificate = CertificateParams::new(["a".to_owned()])?.signed_by(&key, &ca)?;
+
     let folder = tempfile::tempdir()?;
-    let script = "new() { openssl req -x509 -newkey ed25519 -noenc -subj /CN=$1 -keyout $1.key -out $1.crt $2; }
-        new ca; new a '-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:a'";
-    let output =
-        std::process::Command::new("sh").args(["-ec", script]).current_dir(&folder).output()?;
-    assert!(output.status.success(), "{output:?}");
+    for (name, pem) in [
+        ("ca.crt", ca.pem()),
+        ("ca.key", ca.key().serialize_pem()),
+        ("a.crt", certificate.pem()),
+        ("a.key", key.serialize_pem()),
+    ] {
+        let path = folder.path().join(name);
+        fs::write(&path, pem)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o600))?;
+    }
     Ok(folder)
 }

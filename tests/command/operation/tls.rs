@@ -1,13 +1,16 @@
-//! Agents with mutual TLS and HTTPS, against `openssl` and `curl`.
+//! Agents with mutual TLS and HTTPS.
 
 mod files;
+mod openssl;
 mod pki;
 mod renewal;
+
+use rcgen::ExtendedKeyUsagePurpose::ClientAuth;
 
 use super::{Nodes, http, members};
 use crate::process::{Finished, Running};
 use crate::run::address;
-use pki::{NAME, Pki, SPIFFE};
+use pki::{NAME, Pki, Profile, SPIFFE};
 
 /// Agents that run in the directory of their certificates.
 struct Site {
@@ -16,8 +19,8 @@ struct Site {
 }
 
 impl Site {
-    fn new(test: &str, script: &str) -> Self {
-        Self { nodes: Nodes::of(test), pki: Pki::new(test, script) }
+    fn new(test: &str) -> Self {
+        Self { nodes: Nodes::of(test), pki: Pki::new(test) }
     }
 
     fn start(&self, line: &str) -> Running {
@@ -42,6 +45,7 @@ fn flags(holder: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs OpenSSL 3; `.ci/run recipes` runs it"]
 fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     let blocks =
         include_str!("../../../docs/tls.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
@@ -51,7 +55,8 @@ fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     // The second node has another CA, as in the middle of a rotation.
     let other = |commands: &str| commands.replace("node-1", "node-2").replace("ca-1", "ca-2");
     let create = format!("umask 022; {ca}{issue}");
-    let site = Site::new("tls-manual", &format!("{create}{}", other(&create)));
+    let site = Site::new("tls-manual");
+    site.pki.run(&format!("{create}{}", other(&create)));
     let run = run.strip_prefix("rumormill").expect("a command");
     let mut first = site.start(run);
     let at = address(&mut first);
@@ -69,12 +74,13 @@ fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
 
 #[test]
 fn a_missing_revocation_list_is_reported_by_a_reload_a_check_and_a_start() {
-    let site = Site::new("tls-missing-list", "root old; root new; issue a old; issue b new");
-    site.pki.run("cat old.crt new.crt > ca.crt; lists old new > all.crl");
+    let site = Site::new("tls-missing-list");
+    site.pki.root("old").root("new").issue("a", "old").issue("b", "new");
+    site.pki.run("cat old.crt new.crt > ca.crt").publish(&["old", "new"]);
     let kept = "all.crl lacks the revocation list of the CA \"new\", whose earlier list stays";
     let refused = "the CA \"new\", whose certificates are therefore refused";
     let (mut a, at) = site.node("a", "--tls-crl all.crl");
-    site.pki.run("lists old > all.crl");
+    site.pki.publish(&["old"]);
     a.wait_for_stderr(kept);
     a.signal("HUP");
     a.wait_for_stderr("reloaded: ");
@@ -89,10 +95,12 @@ fn a_missing_revocation_list_is_reported_by_a_reload_a_check_and_a_start() {
 
 #[test]
 fn a_reload_succeeds_without_the_list_of_the_nodes_own_ca() {
-    let site = Site::new("tls-own-list", "root own; root other; issue a own");
-    site.pki.run("cat own.crt other.crt > ca.crt; lists own other > all.crl; touch a.toml");
+    let site = Site::new("tls-own-list");
+    site.pki.root("own").root("other").issue("a", "own");
+    site.pki.run("cat own.crt other.crt > ca.crt").publish(&["own", "other"]);
+    site.pki.run("touch a.toml");
     let (mut a, _) = site.node("a", "--tls-crl all.crl --config a.toml");
-    site.pki.run("lists other > all.crl; echo 'name = \"renamed\"' > a.toml");
+    site.pki.publish(&["other"]).run("echo 'name = \"renamed\"' > a.toml");
     a.wait_for_stderr("the CA \"own\", whose earlier list stays");
     a.signal("HUP");
     a.wait_for_stderr("reloaded: name");
@@ -100,8 +108,9 @@ fn a_reload_succeeds_without_the_list_of_the_nodes_own_ca() {
 
 #[test]
 fn a_trusted_intermediate_ca_is_accepted_with_a_warning_if_its_root_has_no_list() {
-    let site = Site::new("tls-root-list", "root top; intermediate middle top; issue a middle");
-    site.pki.run("cat top.crt middle.crt > ca.crt; lists middle > all.crl");
+    let site = Site::new("tls-root-list");
+    site.pki.root("top").intermediate("middle", "top").issue("a", "middle");
+    site.pki.run("cat top.crt middle.crt > ca.crt").publish(&["middle"]);
     let checked = site.finish(&format!("run --check-config {} --tls-crl all.crl", flags("a")));
     let warning = "the CA \"top\", whose intermediate CAs in the CA file stay trusted";
     assert!(checked.code == Some(0) && checked.err.contains(warning), "{checked:?}");
@@ -109,7 +118,8 @@ fn a_trusted_intermediate_ca_is_accepted_with_a_warning_if_its_root_has_no_list(
 
 #[test]
 fn a_node_that_alone_restarts_with_tls_names_the_transport() {
-    let site = Site::new("tls-alone", "root ca; issue a ca");
+    let site = Site::new("tls-alone");
+    site.pki.root("ca").issue("a", "ca");
     let mut seed = site.start("run --probe-interval 100ms");
     let common = format!("--name a --data-dir data --join {}", address(&mut seed));
     let mut plain = site.start(&format!("run --probe-interval 100ms {common}"));
@@ -122,10 +132,13 @@ fn a_node_that_alone_restarts_with_tls_names_the_transport() {
 }
 
 #[test]
+#[ignore = "needs OpenSSL 3; `.ci/run recipes` runs it"]
 fn openssl_is_accepted_only_with_the_right_certificate() {
-    let site =
-        Site::new("tls-openssl", "root ca; root other; issue a ca; issue right ca; expired old ca");
-    site.pki.run("issue foreign other; issue misnamed ca subjectAltName=DNS:web.example.org");
+    let site = Site::new("tls-openssl");
+    site.pki.root("ca").root("other").issue("a", "ca").issue("right", "ca");
+    site.pki.issue_as("old", "ca", Profile::member().years(2020, 2021));
+    site.pki.issue("foreign", "other");
+    site.pki.issue_as("misnamed", "ca", Profile::named("web.example.org"));
     let (_node, at) = site.node("a", "");
     for (options, alert) in [
         ("-cert right.crt -key right.key", None),
@@ -152,8 +165,9 @@ fn openssl_is_accepted_only_with_the_right_certificate() {
 
 #[test]
 fn clients_send_and_search_with_a_certificate_of_their_own() {
-    let site = Site::new("tls-clients", "root ca; issue a ca; echo blue moon > songs");
-    site.pki.run("issue tool ca \"$SPIFFE extendedKeyUsage=clientAuth\"");
+    let site = Site::new("tls-clients");
+    site.pki.root("ca").issue("a", "ca").run("echo blue moon > songs");
+    site.pki.issue_as("tool", "ca", Profile::spiffe().only_for(ClientAuth));
     let (mut node, at) =
         site.node("a", &format!("--tls-name {SPIFFE} --share-list songs --expected-size 1"));
     let via = format!("--via {at} {} --tls-name {SPIFFE}", flags("tool"));
@@ -168,7 +182,8 @@ fn clients_send_and_search_with_a_certificate_of_their_own() {
 
 #[test]
 fn tls_counts_as_encryption_and_needs_all_its_settings() {
-    let site = Site::new("tls-settings", "root ca; issue a ca");
+    let site = Site::new("tls-settings");
+    site.pki.root("ca").issue("a", "ca");
     site.pki.run(r#"printf '[[handler]]\nquery="q"\ncommand=["true"]' > node.toml"#);
     let check = |more: &str| site.finish(&format!("run --check-config {more}"));
     let (tls, open) = (flags("a"), "--config node.toml --bind 0.0.0.0:7101 --advertise 127.0.0.1");
@@ -191,7 +206,8 @@ fn tls_counts_as_encryption_and_needs_all_its_settings() {
 
 #[test]
 fn invalid_files_change_nothing_and_a_reload_adds_a_revocation_list() {
-    let site = Site::new("tls-reload", "root ca; issue a ca; issue b ca; touch node.toml");
+    let site = Site::new("tls-reload");
+    site.pki.root("ca").issue("a", "ca").issue("b", "ca").run("touch node.toml");
     let (mut a, at) = site.node("a", "--config node.toml");
     site.pki.run("cp b.key a.key");
     assert!(a.wait_for_stderr("the earlier certificates stay in use").contains("a.key"));
@@ -201,11 +217,12 @@ fn invalid_files_change_nothing_and_a_reload_adds_a_revocation_list() {
     let status = site.nodes.wait_for(&at, "the other node", |it| members(it, "alive") == 2);
     assert!(status["certificates"]["cluster"]["reload_error"].is_string(), "{status}");
 
-    site.pki.run("issue a ca '' '-enddate 29990101000000Z'");
+    site.pki.issue_as("a", "ca", Profile::member().years(2020, 2999));
     let renewed = serde_json::json!({"cluster": {"expires": 32_472_144_000_000_u64}});
     site.nodes.wait_for(&at, "the renewal", |it| it["certificates"] == renewed);
 
-    site.pki.run("revoke b ca; lists ca > all.crl; echo 'tls_crl = \"all.crl\"' > node.toml");
+    site.pki.revoke("b", "ca").publish(&["ca"]);
+    site.pki.run("echo 'tls_crl = \"all.crl\"' > node.toml");
     a.signal("HUP");
     a.wait_for_stderr("reloaded: tls_crl");
     a.ensure_stderr_has("its certificate is revoked");
@@ -214,15 +231,15 @@ fn invalid_files_change_nothing_and_a_reload_adds_a_revocation_list() {
 }
 
 #[test]
+#[ignore = "needs curl; `.ci/run recipes` runs it"]
 fn https_serves_the_api_and_follows_a_link_as_kubernetes_swaps_it() {
-    let site =
-        Site::new("https", &format!("echo {} > token; printf %060000d 0 > value", http::TOKEN));
-    site.pki.run(
-        "for ca in one two; do
-            root $ca; issue web $ca subjectAltName=IP:127.0.0.1 '-enddate 29990101000000Z'
-            mkdir $ca; mv web.* $ca
-        done; ln -s one data",
-    );
+    let site = Site::new("https");
+    site.pki.run(&format!("echo {} > token; printf %060000d 0 > value", http::TOKEN));
+    for ca in ["one", "two"] {
+        site.pki.root(ca).issue_as("web", ca, Profile::named("127.0.0.1").years(2020, 2999));
+        site.pki.run(&format!("mkdir {ca}; mv web.* {ca}"));
+    }
+    site.pki.run("ln -s one data");
     let mut node = site.start(
         "run --expected-size 1 --log-level info --http 127.0.0.1:0 --http-token-file token \
          --http-tls-cert data/web.crt --http-tls-key data/web.key",
@@ -235,7 +252,8 @@ fn https_serves_the_api_and_follows_a_link_as_kubernetes_swaps_it() {
         )
     };
     let metric = "rumormill_certificate_expiry_time_seconds{use=\"http\"} 32472144000\n";
-    assert!(site.pki.run(&curl("one", "/metrics")).contains(metric));
+    let metrics = site.pki.start(&curl("one", "/metrics")).finish();
+    assert!(metrics.code == Some(0) && metrics.out.contains(metric), "{metrics:?}");
     let status = site.finish("status --json").json();
     assert_eq!(status["certificates"]["http"]["expires"], 32_472_144_000_000_u64);
     assert!(site.finish("status").out.contains("HTTPS: the certificate expires in"));

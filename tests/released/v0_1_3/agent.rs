@@ -1,11 +1,15 @@
 //! Scripts that look up owners and take part in a cluster by HTTP. The nodes use mutual TLS.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use super::pki::{NAME, Pki};
+use super::pki::NAME;
 use super::{Result, data_with_certificates};
 use crate::command::has_every_field;
 use crate::early_0_1_0::agent::{Pair, start};
@@ -134,9 +138,17 @@ fn the_status_shows_the_certificate_for_https() -> Result {
     let line = node.wait_for_stderr("https://");
     let (_, url) = line.split_once("https://").ok_or("a URL")?;
     let address = url.split(['/', ' ', '\n']).next().ok_or("an address")?;
-    let curl = format!("curl -sSf --noproxy '*' --cacert ca.crt --connect-to ::{address}");
-    let status: Value =
-        serde_json::from_str(&Pki(folder).run(&format!("{curl} https://{NAME}/status")))?;
+
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(folder.join("ca.crt"))?)?;
+    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let connection = ClientConnection::new(config.into(), NAME.try_into()?)?;
+    let mut stream = StreamOwned::new(connection, TcpStream::connect(address)?);
+    stream.sock.set_read_timeout(Some(LIMIT))?;
+    write!(stream, "GET /status HTTP/1.0\r\nHost: {NAME}\r\n\r\n")?;
+    let response = std::io::read_to_string(stream)?;
+    let (_, body) = response.split_once("\r\n\r\n").ok_or("a body")?;
+    let status: Value = serde_json::from_str(body)?;
     assert!(status["certificates"]["http"]["expires"].is_number(), "{status}");
     Ok(())
 }

@@ -20,6 +20,6 @@ const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/v0_1_3/d
 /// A copy of the stored files, with new certificates `a.crt` and `b.crt`. Stored ones would expire.
 fn data_with_certificates(test: &str) -> Result<PathBuf> {
     let pki = pki::Pki(crate::early_0_1_0::private_copy(DATA, test)?);
-    pki.run("root ca; issue a ca; issue b ca; lists ca > all.crl");
+    pki.root("ca").issue("a", "ca").issue("b", "ca").publish(&["ca"]);
     Ok(pki.0)
 }

@@ -75,6 +75,7 @@ fn without_times(mut document: Value) -> Value {
 }
 
 #[test]
+#[ignore = "needs curl; `.ci/run recipes` runs it"]
 fn the_curl_lines_of_the_manual_work() {
     let pair = Pair::start("curl");
     fs::write(pair.nodes.sockets.with_file_name("token"), TOKEN).expect("a file of the test");

@@ -10,7 +10,7 @@ use rumormill::cluster::{Cluster, ClusterBuilder, Config, Event, NotReady, Stale
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::pki::{NAME, Pki, SPIFFE, ending};
+use super::pki::{Change, NAME, Pki, Profile, SPIFFE};
 use crate::process::LIMIT;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -48,21 +48,23 @@ async fn assert_refused(tls: &Tls, seed: &Cluster, cause: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_member_is_disconnected_and_refused_in_both_directions() -> Result {
-    for revocation in ["revoke b two", "revoke two ca"] {
-        let pki = Pki::new("tls-revoked", "root ca; intermediate one ca; intermediate two ca");
-        pki.run("issue a one $SPIFFE; issue b two $SPIFFE; lists ca one two > all.crl");
+    for (holder, issuer) in [("b", "two"), ("two", "ca")] {
+        let pki = Pki::new("tls-revoked");
+        pki.root("ca").intermediate("one", "ca").intermediate("two", "ca");
+        pki.issue_as("a", "one", Profile::spiffe()).issue_as("b", "two", Profile::spiffe());
+        pki.publish(&["ca", "one", "two"]);
         let strict = Tls::load(pki.config("a", SPIFFE).crl(pki.0.join("all.crl")))?;
         let revoked = Tls::load(pki.config("b", SPIFFE))?;
         let a = node(&strict).join().await?;
         let b = node(&revoked).seed(a.address()).join().await?;
 
-        pki.run(&format!("{revocation}; lists ca one two > all.crl"));
+        pki.revoke(holder, issuer).publish(&["ca", "one", "two"]);
         strict.reload()?;
         until(|| live(&a) == 1 && live(&b) == 1).await;
         assert_refused(&strict, &b, "its certificate is revoked").await;
         assert_refused(&revoked, &a, "this node, which is revoked").await;
 
-        pki.run("issue b one $SPIFFE");
+        pki.issue_as("b", "one", Profile::spiffe());
         until(|| live(&a) == 2 && live(&b) == 2).await;
     }
     Ok(())
@@ -70,10 +72,11 @@ async fn a_revoked_member_is_disconnected_and_refused_in_both_directions() -> Re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_takes_effect_although_it_revokes_the_node_itself() -> Result {
-    let pki = Pki::new("tls-all-revoked", "root ca; issue a ca; lists ca > all.crl");
+    let pki = Pki::new("tls-all-revoked");
+    pki.root("ca").issue("a", "ca").publish(&["ca"]);
     let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
     let a = node(&tls).join().await?;
-    pki.run("revoke a ca; lists ca > all.crl");
+    pki.revoke("a", "ca").publish(&["ca"]);
     tls.reload()?;
     assert!(tls.status().is_revoked);
     assert_refused(&Tls::load(pki.config("a", NAME))?, &a, "is revoked").await;
@@ -82,40 +85,45 @@ async fn a_list_takes_effect_although_it_revokes_the_node_itself() -> Result {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_node_is_not_ready_even_while_a_member_still_answers() -> Result {
-    let pki = Pki::new("tls-not-ready", "root ca; issue a ca; issue b ca; lists ca > all.crl");
+    let pki = Pki::new("tls-not-ready");
+    pki.root("ca").issue("a", "ca").issue("b", "ca").publish(&["ca"]);
     let a = node(&Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?).join().await?;
     let _b = node(&Tls::load(pki.config("b", NAME))?).seed(a.address()).join().await?;
-    pki.run("revoke a ca; lists ca > all.crl");
+    pki.revoke("a", "ca").publish(&["ca"]);
     until(|| a.readiness() == Err(NotReady::InvalidCertificate) && live(&a) == 2).await;
     assert_eq!(a.freshness(), Err(Stale::NotReady(NotReady::InvalidCertificate)));
-    pki.run("issue a ca");
+    pki.issue("a", "ca");
     until(|| a.readiness().is_ok() && a.map().freshness().is_ok()).await;
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_applies_the_lists_in_the_file_and_keeps_the_others() -> Result {
-    for (second_ca, own, warns) in [
-        ("root two; cat two.crt >> ca.crt", "a", true),
-        ("root two; cat two.crt >> ca.crt", "b", true),
-        ("intermediate two ca", "a", false),
-        ("intermediate two ca", "b", true),
-    ] {
-        let pki = Pki::new("tls-kept-lists", &format!("root ca; {second_ca}"));
-        pki.run("issue a ca; issue b two; issue late ca; issue early two; revoke early two");
-        pki.run("lists ca two > all.crl");
+    for (is_root, own, warns) in
+        [(true, "a", true), (true, "b", true), (false, "a", false), (false, "b", true)]
+    {
+        let pki = Pki::new("tls-kept-lists");
+        pki.root("ca");
+        if is_root {
+            pki.root("two").run("cat two.crt >> ca.crt");
+        } else {
+            pki.intermediate("two", "ca");
+        }
+        pki.issue("a", "ca").issue("b", "two").issue("late", "ca").issue("early", "two");
+        pki.revoke("early", "two");
+        pki.publish(&["ca", "two"]);
         let tls = Tls::load(pki.config(own, NAME).crl(pki.0.join("all.crl")))?;
         let seed = node(&tls).join().await?;
 
-        pki.run("revoke late ca; lists ca > all.crl");
+        pki.revoke("late", "ca").publish(&["ca"]);
         (0..2).try_for_each(|_| tls.reload())?;
-        assert_eq!(tls.status().crl_warning.is_some(), warns, "{second_ca}: {own}");
+        assert_eq!(tls.status().crl_warning.is_some(), warns, "{is_root}: {own}");
         let peer = |holder| Tls::load(pki.config(holder, NAME));
         node(&peer("b")?).seed(seed.address()).join().await?;
         for holder in ["early", "late"] {
             assert_refused(&peer(holder)?, &seed, "which is revoked").await;
         }
-        pki.run("lists ca two > all.crl");
+        pki.publish(&["ca", "two"]);
         tls.reload()?;
         assert_eq!(tls.status().crl_warning, None);
     }
@@ -124,17 +132,21 @@ async fn a_reload_applies_the_lists_in_the_file_and_keeps_the_others() -> Result
 
 #[test]
 fn a_list_is_not_kept_once_its_ca_or_the_setting_is_removed() -> Result {
-    let pki = Pki::new("tls-dropped-lists", "root old; root new; issue a new");
-    pki.run("cat old.crt new.crt > ca.crt; lists old new > all.crl");
+    let pki = Pki::new("tls-dropped-lists");
+    pki.root("old").root("new").issue("a", "new");
+    pki.run("cat old.crt new.crt > ca.crt").publish(&["old", "new"]);
     let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
-    let status_after = |change| {
-        pki.run(change);
+    let status_after = |change: Change| {
+        change(&pki);
         tls.reload().map(|()| tls.status())
     };
-    assert_eq!(status_after("lists new > all.crl; cp new.crt ca.crt")?.crl_warning, None);
-    let warning = status_after("cat old.crt >> ca.crt")?.crl_warning;
+    assert_eq!(
+        status_after(|pki| pki.publish(&["new"]).run("cp new.crt ca.crt"))?.crl_warning,
+        None
+    );
+    let warning = status_after(|pki| pki.run("cat old.crt >> ca.crt"))?.crl_warning;
     assert!(warning.is_some_and(|it| it.contains("refused")));
-    assert!(status_after("revoke a new; lists new > all.crl")?.is_revoked);
+    assert!(status_after(|pki| pki.revoke("a", "new").publish(&["new"]))?.is_revoked);
     tls.replace(&Tls::load(pki.config("a", NAME))?);
     assert!(!tls.status().is_revoked);
     Ok(())
@@ -142,10 +154,11 @@ fn a_list_is_not_kept_once_its_ca_or_the_setting_is_removed() -> Result {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_takes_effect_although_a_renewal_has_failed() -> Result {
-    let pki = Pki::new("tls-not-renewed", "root ca; issue a ca; issue b ca; lists ca > all.crl");
+    let pki = Pki::new("tls-not-renewed");
+    pki.root("ca").issue("a", "ca").issue("b", "ca").publish(&["ca"]);
     let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
     let a = node(&tls).join().await?;
-    pki.run("echo junk > a.crt; revoke b ca; lists ca > all.crl");
+    pki.run("echo junk > a.crt").revoke("b", "ca").publish(&["ca"]);
     assert!(tls.reload().is_err());
     assert!(tls.status().reload_error.is_some() && !tls.status().is_revoked);
     assert_refused(&Tls::load(pki.config("b", NAME))?, &a, "is revoked").await;
@@ -154,8 +167,10 @@ async fn a_list_takes_effect_although_a_renewal_has_failed() -> Result {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_refuses_a_seed_of_another_ca_or_name() -> Result {
-    let pki = Pki::new("tls-seeds", "root ca; issue a ca; issue b ca $SPIFFE");
-    let other = Pki::new("tls-other-seeds", "root ca; issue a ca");
+    let pki = Pki::new("tls-seeds");
+    pki.root("ca").issue("a", "ca").issue_as("b", "ca", Profile::spiffe());
+    let other = Pki::new("tls-other-seeds");
+    other.root("ca").issue("a", "ca");
     let tls = Tls::load(pki.config("a", NAME))?;
     for (seed, cause) in [
         (pki.config("b", SPIFFE).name(NAME), "its certificate has the subject alternative names"),
@@ -168,12 +183,14 @@ async fn a_node_refuses_a_seed_of_another_ca_or_name() -> Result {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_is_disconnected_when_its_certificate_or_its_intermediate_ca_expires() -> Result {
-    let pki = Pki::new("tls-expiry", "root ca; issue a ca");
+    let pki = Pki::new("tls-expiry");
+    pki.root("ca").issue("a", "ca");
     let a = node(&Tls::load(pki.config("a", NAME))?).join().await?;
     // On a slow host, a certificate can expire before its node has joined.
     for lifetime in [3, 15, 75].map(Duration::from_secs) {
-        let end = ending(SystemTime::now() + lifetime);
-        pki.run(&format!("issue b ca '' {end}; intermediate sub ca {end}; issue c sub"));
+        let end = SystemTime::now() + lifetime;
+        pki.issue_as("b", "ca", Profile::member().until(end));
+        pki.issue_as("sub", "ca", Profile::ca().until(end)).issue("c", "sub");
         let join = async |holder| -> Result<_> {
             let tls = Tls::load(pki.config(holder, NAME))?;
             Ok((node(&tls).seed(a.address()).join_timeout(lifetime).join().await?, tls))
@@ -254,13 +271,12 @@ impl Load {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_certificates_and_then_the_ca_are_replaced_under_load_without_a_loss() -> Result {
-    let pki = Pki::new(
-        "tls-rotation",
-        "root old; root new; cat old.crt new.crt > ca.crt; issue stale old",
-    );
+    let pki = Pki::new("tls-rotation");
+    pki.root("old").root("new").run("cat old.crt new.crt > ca.crt").issue("stale", "old");
     let (mut nodes, mut load) = (Vec::<Cluster>::new(), Load::default());
     for n in 0..3 {
-        pki.run(&format!("mkdir {n}; issue a old; mv a.crt a.key {n}; cp old.crt {n}/ca.crt"));
+        pki.issue("a", "old");
+        pki.run(&format!("mkdir {n}; mv a.crt a.key {n}; cp old.crt {n}/ca.crt"));
         let tls = Tls::load(Pki(pki.0.join(n.to_string())).config("a", NAME))?;
         let seed = nodes.first().map(Cluster::address);
         nodes.push(node(&tls).config(Config::default()).seeds(seed).join().await?);
@@ -270,13 +286,16 @@ async fn all_certificates_and_then_the_ca_are_replaced_under_load_without_a_loss
         load.receive(index, node).await?;
     }
     nodes.iter().enumerate().for_each(|(index, node)| load.send(index, node.clone()));
-    for stage in [
-        "issue a old; mv a.crt a.key $n",
-        "cat new.crt >> $n/ca.crt",
-        "issue a new; mv a.crt a.key $n",
-        "cp new.crt $n/ca.crt",
+    for (issuer, stage) in [
+        (Some("old"), "mv a.crt a.key $n"),
+        (None, "cat new.crt >> $n/ca.crt"),
+        (Some("new"), "mv a.crt a.key $n"),
+        (None, "cp new.crt $n/ca.crt"),
     ] {
         for (n, node) in nodes.iter().enumerate() {
+            if let Some(ca) = issuer {
+                pki.issue("a", ca);
+            }
             pki.run(&format!("n={n}; {stage}"));
             node.tls().expect("certificates").reload()?;
             load.assert_complete().await;
