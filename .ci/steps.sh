@@ -46,13 +46,14 @@ need() {
 # ignored_for COMMAND prints the names of the tests that say so: #[ignore = "slow; `COMMAND` runs it"].
 ignored_for() {
     grep --recursive --include='*.rs' --exclude-dir=target --no-filename --after-context=2 "#\[ignore = .*\`$1\`" . |
-        sed -nE 's/^ *(async )?fn (\w+).*/\2/p'
+        sed -nE 's/^ *(async )?fn ([[:alnum:]_]+).*/\2/p'
 }
 
 # run_ignored COMMAND runs those tests. It fails if there is none.
 run_ignored() {
     local names
     names=$(ignored_for "$1")
-    mapfile -t names <<< "$names"
+    # The bash of macOS has no `mapfile`.
+    read -r -a names <<< "${names//$'\n'/ }"
     cargo test --locked --workspace --tests --no-fail-fast --quiet -- --ignored "${names[@]}"
 }
