@@ -7,12 +7,12 @@
 //! deliver. The evidence is a peer that has more segments than this node has sent.
 //!
 //! ```text
-//! when a peer first lists this node           ▷ During the join, so before any confirmed message
+//! when a peer sends the first page of its list  ▷ Two round trips before a member has joined
 //!   ask that peer for its digest entry of this node's stream
 //! when a peer's digest or acknowledgement covers more than this node has sent
 //!   drop the acknowledgement
 //!   if it is a digest that replies to a recent request then the epoch is reused
-//!   else ask that peer for its digest entry   ▷ One damaged datagram must not disable the node
+//!   else ask that peer for its digest entry     ▷ One damaged datagram must not disable the node
 //! ```
 
 use core::net::SocketAddr;
@@ -24,7 +24,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::{Message, Warning};
 use crate::driver::Dropped;
 use crate::driver::session::OpenError;
-use crate::protocols::{reach, streams};
+use crate::protocols::{membership, reach, streams};
 use crate::stacks::{delivery, provider};
 use crate::transport::frame::Frame;
 
@@ -97,7 +97,8 @@ impl Endpoint {
         match message {
             Message::Neighbors(provider::Message::List(list))
                 if self.epoch_check.asked_at.is_none()
-                    && list.records.iter().any(|it| it.peer == me) =>
+                    && !self.view.config.client
+                    && matches!(list.kind, membership::Kind::Piece { .. }) =>
             {
                 self.ask_for_own_head(from);
                 true

@@ -93,16 +93,14 @@ fn a_short_buffer_is_named_with_and_without_a_key() {
         nodes.add(builder);
         nodes.wait(10_000 * MS);
         nodes.all[0].broadcast(nodes.now, vec![1; 20_000]).expect("capacity");
-        // Drive the sender here, to truncate its datagrams.
-        for _ in 0..2000 {
-            nodes.now += 10 * MS;
-            nodes.all[0].handle_timeout(nodes.now);
-            while let Some(transmit) = nodes.all[0].poll_transmit(1) {
+        for from in [0, 1].repeat(2000) {
+            nodes.now += 5 * MS;
+            nodes.all[from].handle_timeout(nodes.now);
+            while let Some(transmit) = nodes.all[from].poll_transmit(1) {
                 let mut datagram = transmit.contents.to_vec();
                 datagram.truncate(1024);
-                nodes.all[1].handle_datagram(nodes.now, address(0), &mut datagram);
+                nodes.all[1 - from].handle_datagram(nodes.now, address(from), &mut datagram);
             }
-            nodes.pass(std::time::Duration::ZERO);
         }
         let warnings = [nodes.warnings(0), nodes.warnings(1)].concat();
         assert!(!warnings.is_empty());
