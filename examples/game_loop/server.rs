@@ -63,7 +63,7 @@ impl Server {
         let mut node =
             builder.start(SocketPeer::new(socket.local_addr()?, epoch), &entropy, now)?;
         getrandom::fill(&mut entropy)?; // This erases it; the compiler could omit `fill(0)`.
-        node.serve_shards(now, PLACEMENT, Options::default().shards(16))?;
+        node.serve_shards(now, PLACEMENT, Options::default().shards(16).min_members(1))?;
         Ok(Self {
             node,
             socket,

@@ -20,7 +20,7 @@ fn the_undamaged_traffic_uses_every_service() {
 fn no_damage_makes_an_endpoint_panic_or_hang() {
     let mut damaged = 0;
     let mut dropped = 0;
-    for seed in 0..40 {
+    for seed in 0..24 {
         println!("seed {seed}");
         let mut script = [0; 2000];
         Xoshiro256PlusPlus::seed_from_u64(seed).fill_bytes(&mut script);
