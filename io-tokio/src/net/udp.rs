@@ -6,6 +6,7 @@ mod fragmentation;
 
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Once;
 
 use quinn_udp::{RecvMeta, UdpSocketState};
 use rumormill_core::driver::{SendFailure, Transmit};
@@ -22,7 +23,9 @@ const LARGEST: usize = 1 << 16;
 #[derive(Debug)]
 pub(crate) struct Udp {
     socket: UdpSocket,
-    state: UdpSocketState,
+    /// `None` if the system's capabilities are unknown. The socket then uses plain sends and
+    /// receives, which handle one datagram each, and cannot choose the source address.
+    state: Option<UdpSocketState>,
     fragmentation: Fragmentation,
     address: SocketAddr,
     /// The source address of datagrams, unless the system chooses it.
@@ -44,18 +47,25 @@ impl Udp {
     /// Listens on `address`.
     pub(crate) async fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::from_std(bound(unbound(address)?, address)?)?;
-        // Without this option, which Linux has since 5.0, each call receives one datagram.
+        Self::new(socket, capabilities(address)).await
+    }
+
+    async fn new(socket: UdpSocket, capabilities: io::Result<UdpSocketState>) -> io::Result<Self> {
+        let state = capabilities.inspect_err(warn_of_fallback).ok();
+        // A plain receive cannot split a batch, so it must not get one.
         #[cfg(any(target_os = "linux", target_os = "android"))]
-        let _unsupported =
-            nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::UdpGroSegment, &true);
-        let state = capabilities(address)?;
+        if state.is_some() {
+            use nix::sys::socket::{setsockopt, sockopt};
+            // Without this option, which Linux has since 5.0, each call receives one datagram.
+            let _unsupported = setsockopt(&socket, sockopt::UdpGroSegment, &true);
+        }
         // tokio refuses to send until the socket has once been reported as writable.
         socket.writable().await?;
         Ok(Self {
             address: socket.local_addr()?,
             source: None,
             fragmentation: Fragmentation::default(),
-            max_datagrams: state.max_gso_segments(),
+            max_datagrams: state.as_ref().map_or(1, UdpSocketState::max_gso_segments),
             buffer: vec![0; LARGEST],
             batch: RecvMeta::default(),
             consumed: 0,
@@ -100,11 +110,26 @@ impl Udp {
 
     /// Returns the next datagram and its source address, or fails with [`io::ErrorKind::WouldBlock`].
     pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
-        let Self { socket, state, buffer, batch, consumed, .. } = self;
+        let Self {
+            socket,
+            state,
+            buffer,
+            batch,
+            consumed,
+            ..
+        } = self;
+        let Some(state) = state else {
+            let (length, source) = socket.try_recv_from(buffer)?;
+            return Ok((source, &mut buffer[..length]));
+        };
         if *consumed == batch.len {
             let mut received = [RecvMeta::default()];
             socket.try_io(Interest::READABLE, || {
-                state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
+                state.recv(
+                    (&*socket).into(),
+                    &mut [IoSliceMut::new(buffer)],
+                    &mut received,
+                )
             })?;
             [*batch] = received;
             *consumed = 0;
@@ -121,8 +146,14 @@ impl Udp {
 
     /// Sends datagrams without waiting for space in the socket's buffer.
     pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
-        self.fragmentation.prepare(&self.socket, transmit).map_err(|error| failure(&error))?;
-        self.send_all(transmit.destination, transmit.contents, transmit.segment_size)
+        self.fragmentation
+            .prepare(&self.socket, transmit)
+            .map_err(|error| failure(&error))?;
+        self.send_all(
+            transmit.destination,
+            transmit.contents,
+            transmit.segment_size,
+        )
     }
 
     fn send_all(
@@ -135,8 +166,10 @@ impl Udp {
         if segment_size.is_some() && self.send(peer, contents, segment_size).is_ok() {
             return Ok(());
         }
-        contents.chunks(segment_size.unwrap_or(LARGEST)).enumerate().try_for_each(
-            |(sent, datagram)| {
+        contents
+            .chunks(segment_size.unwrap_or(LARGEST))
+            .enumerate()
+            .try_for_each(|(sent, datagram)| {
                 self.send(peer, datagram, None).or_else(|error| {
                     tracing::debug!(target: "rumormill_tokio::udp", %peer, %error, "not sent");
                     // Path MTU discovery expects to lose datagrams that are too long for the route.
@@ -146,19 +179,34 @@ impl Udp {
                         Err(failure(&error).after(sent))
                     }
                 })
-            },
-        )
+            })
     }
 
     fn send(&self, to: SocketAddr, contents: &[u8], segment_size: Option<usize>) -> io::Result<()> {
         let destination = destination(self.address, to);
-        let send = |src_ip| {
-            let transmit =
-                quinn_udp::Transmit { destination, ecn: None, contents, segment_size, src_ip };
-            let socket = &self.socket;
-            socket.try_io(Interest::WRITABLE, || self.state.try_send(socket.into(), &transmit))
+        let Some(state) = &self.state else {
+            return match segment_size {
+                Some(_) => Err(io::ErrorKind::Unsupported.into()),
+                None => self.socket.try_send_to(contents, destination).map(drop),
+            };
         };
-        match self.source.filter(|source| source.is_ipv4() == to.is_ipv4()) {
+        let send = |src_ip| {
+            let transmit = quinn_udp::Transmit {
+                destination,
+                ecn: None,
+                contents,
+                segment_size,
+                src_ip,
+            };
+            let socket = &self.socket;
+            socket.try_io(Interest::WRITABLE, || {
+                state.try_send(socket.into(), &transmit)
+            })
+        };
+        match self
+            .source
+            .filter(|source| source.is_ipv4() == to.is_ipv4())
+        {
             // On failure, let the system choose the source address. The host may have lost `source`, or
             // have no route from it.
             Some(source) => send(Some(source)).or_else(|_| send(None)),
@@ -189,8 +237,25 @@ fn capabilities(mut address: SocketAddr) -> io::Result<UdpSocketState> {
     UdpSocketState::new((&probe).into())
 }
 
+/// Logs, once for each process, that [`capabilities`] has failed. Wine, for example, refuses a
+/// socket option that `quinn-udp` reads.
+fn warn_of_fallback(error: &io::Error) {
+    static WARNED: Once = Once::new();
+    WARNED.call_once(|| {
+        tracing::warn!(
+            target: "rumormill_tokio::udp",
+            "cannot detect the system's UDP capabilities: {error}; the node sends datagrams one by one, and the system \
+             chooses their source address, so bind to one address if this host has several"
+        );
+    });
+}
+
 fn unbound(address: SocketAddr) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
+    let socket = Socket::new(
+        Domain::for_address(address),
+        Type::DGRAM,
+        Some(Protocol::UDP),
+    )?;
     buffers::enlarge(&socket);
     Ok(socket)
 }
@@ -267,13 +332,48 @@ mod tests {
     #[tokio::test]
     async fn datagrams_that_are_sent_together_arrive_as_they_were() -> io::Result<()> {
         for host in ["127.0.0.1:0", "[::1]:0"] {
-            let (sender, mut receiver) =
-                (Udp::bind(address(host)).await?, Udp::bind(address(host)).await?);
+            let (sender, mut receiver) = (
+                Udp::bind(address(host)).await?,
+                Udp::bind(address(host)).await?,
+            );
             let datagrams = [vec![1; 100], vec![2; 100], vec![3; 100], vec![4; 7]];
             assert!(sender.max_datagrams() >= datagrams.len());
             sender.send(receiver.address(), &datagrams.concat(), Some(100))?;
             for datagram in datagrams {
                 assert_eq!(received(&mut receiver).await?, (sender.address(), datagram));
+            }
+        }
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn a_socket_with_unknown_capabilities_keeps_the_datagrams_of_a_batch_apart()
+    -> io::Result<()> {
+        let datagrams = [vec![1; 100], vec![2; 100], vec![3; 7]];
+        for host in ["127.0.0.1:0", "[::1]:0"] {
+            let refusal = Err(io::ErrorKind::Unsupported.into());
+            let mut plain = Udp::new(UdpSocket::bind(host).await?, refusal).await?;
+            let mut usual = Udp::bind(address(host)).await?;
+            assert_eq!(plain.max_datagrams(), 1);
+            assert_eq!(
+                plain.send_all(usual.address(), &datagrams.concat(), Some(100)),
+                Ok(())
+            );
+            for batch in datagrams.chunks(usual.max_datagrams()) {
+                assert_eq!(
+                    usual.send_all(plain.address(), &batch.concat(), Some(100)),
+                    Ok(())
+                );
+            }
+            for datagram in &datagrams {
+                assert_eq!(
+                    received(&mut usual).await?,
+                    (plain.address(), datagram.clone())
+                );
+                assert_eq!(
+                    received(&mut plain).await?,
+                    (usual.address(), datagram.clone())
+                );
             }
         }
         Ok(())
