@@ -31,13 +31,10 @@ fn is_page(path: &Path) -> bool {
 }
 
 fn pages() -> impl Iterator<Item = (PathBuf, Page)> {
-    files(root())
-        .into_iter()
-        .filter(|path| is_page(path))
-        .map(|path| {
-            let page = Page::read(&path);
-            (path, page)
-        })
+    files(root()).into_iter().filter(|path| is_page(path)).map(|path| {
+        let page = Page::read(&path);
+        (path, page)
+    })
 }
 
 #[derive(Default)]
@@ -104,11 +101,7 @@ impl Page {
 /// Whether a relative link in the file `from` leads to a file, and to a heading if it names one.
 fn resolves(from: &Path, link: &str) -> bool {
     let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
-    let target = if path.is_empty() {
-        from.into()
-    } else {
-        from.with_file_name("").join(path)
-    };
+    let target = if path.is_empty() { from.into() } else { from.with_file_name("").join(path) };
     target.exists()
         && (anchor.is_empty() || is_page(&target) && Page::read(&target).anchors.contains(anchor))
 }
@@ -131,12 +124,7 @@ fn relative_links_and_anchors_resolve() {
 fn missing_files_and_headings_are_detected() {
     let readme = root().join("README.md");
     assert!(resolves(&readme, "#limits") && resolves(&readme, "docs/cli.md#rumormill-run"));
-    for link in [
-        "#nowhere",
-        "nowhere.md",
-        "SECURITY.md#nowhere",
-        "Cargo.toml#package",
-    ] {
+    for link in ["#nowhere", "nowhere.md", "SECURITY.md#nowhere", "Cargo.toml#package"] {
         assert!(!resolves(&readme, link), "{link}");
     }
 }
@@ -145,9 +133,7 @@ fn missing_files_and_headings_are_detected() {
 fn pages_named_in_code_and_scripts_exist() {
     let (readme, mut checked, mut broken) = (root().join("README.md"), 0, Vec::new());
     for path in files(root()).into_iter().filter(|path| !is_page(path)) {
-        let Ok(text) = fs::read_to_string(&path) else {
-            continue;
-        };
+        let Ok(text) = fs::read_to_string(&path) else { continue };
         let words = text.split(|c: char| !c.is_alphanumeric() && !"/.-_#".contains(c));
         let words = words.map(|word| word.trim_matches(['.', '/']));
         for link in words.filter(|word| word.starts_with("docs/") && word.contains(".md")) {
@@ -167,17 +153,11 @@ fn every_rust_block_is_a_doctest() {
         let name = path.strip_prefix(root()).expect("a path below the root");
         let name = name.to_string_lossy().replace('\\', "/");
         for info in &page.blocks {
-            assert!(
-                !info.is_empty(),
-                "{name} has a code block without a language"
-            );
+            assert!(!info.is_empty(), "{name} has a code block without a language");
             if info.starts_with("rust") {
                 let is_tested = ["rust", "rust,no_run", "rust,test_harness"].contains(&&**info);
                 assert!(is_tested, "{name} has a block `{info}`");
-                assert!(
-                    doctests.contains(&format!("\"{name}\"")),
-                    "add {name} to src/doctests.rs"
-                );
+                assert!(doctests.contains(&format!("\"{name}\"")), "add {name} to src/doctests.rs");
             }
         }
     }
@@ -208,10 +188,7 @@ fn every_page_of_the_manual_is_in_its_index() {
         let index = folder.join("README.md");
         let links = Page::read(&index).links;
         let is_beside_index = |path: &PathBuf| path.parent() == Some(&folder) && *path != index;
-        for page in files(&folder)
-            .into_iter()
-            .filter(|it| is_page(it) && is_beside_index(it))
-        {
+        for page in files(&folder).into_iter().filter(|it| is_page(it) && is_beside_index(it)) {
             let is_listed = links.iter().any(|link| folder.join(link) == page);
             assert!(is_listed, "add {} to {}", page.display(), index.display());
         }
@@ -231,23 +208,13 @@ fn every_pool_names_tests_that_exist() {
 
     let is_source = |path: &PathBuf| path.extension().is_some_and(|it| it == "rs" || it == "py");
     for path in files(root()).into_iter().filter(is_source) {
-        let Ok(text) = fs::read_to_string(path) else {
-            continue;
-        };
-        for line in text
-            .lines()
-            .map(|line| line.trim_start().trim_start_matches("async "))
-        {
-            let signature = line
-                .strip_prefix("fn ")
-                .or_else(|| line.strip_prefix("def "));
+        let Ok(text) = fs::read_to_string(path) else { continue };
+        for line in text.lines().map(|line| line.trim_start().trim_start_matches("async ")) {
+            let signature = line.strip_prefix("fn ").or_else(|| line.strip_prefix("def "));
             if let Some((name, _)) = signature.and_then(|it| it.split_once('(')) {
                 missing.remove(name);
             }
         }
     }
-    assert!(
-        missing.is_empty(),
-        "the list of pools names unknown tests: {missing:#?}"
-    );
+    assert!(missing.is_empty(), "the list of pools names unknown tests: {missing:#?}");
 }

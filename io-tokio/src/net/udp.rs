@@ -110,14 +110,7 @@ impl Udp {
 
     /// Returns the next datagram and its source address, or fails with [`io::ErrorKind::WouldBlock`].
     pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
-        let Self {
-            socket,
-            state,
-            buffer,
-            batch,
-            consumed,
-            ..
-        } = self;
+        let Self { socket, state, buffer, batch, consumed, .. } = self;
         let Some(state) = state else {
             let (length, source) = socket.try_recv_from(buffer)?;
             return Ok((source, &mut buffer[..length]));
@@ -125,11 +118,7 @@ impl Udp {
         if *consumed == batch.len {
             let mut received = [RecvMeta::default()];
             socket.try_io(Interest::READABLE, || {
-                state.recv(
-                    (&*socket).into(),
-                    &mut [IoSliceMut::new(buffer)],
-                    &mut received,
-                )
+                state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
             })?;
             [*batch] = received;
             *consumed = 0;
@@ -146,14 +135,8 @@ impl Udp {
 
     /// Sends datagrams without waiting for space in the socket's buffer.
     pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
-        self.fragmentation
-            .prepare(&self.socket, transmit)
-            .map_err(|error| failure(&error))?;
-        self.send_all(
-            transmit.destination,
-            transmit.contents,
-            transmit.segment_size,
-        )
+        self.fragmentation.prepare(&self.socket, transmit).map_err(|error| failure(&error))?;
+        self.send_all(transmit.destination, transmit.contents, transmit.segment_size)
     }
 
     fn send_all(
@@ -166,10 +149,8 @@ impl Udp {
         if segment_size.is_some() && self.send(peer, contents, segment_size).is_ok() {
             return Ok(());
         }
-        contents
-            .chunks(segment_size.unwrap_or(LARGEST))
-            .enumerate()
-            .try_for_each(|(sent, datagram)| {
+        contents.chunks(segment_size.unwrap_or(LARGEST)).enumerate().try_for_each(
+            |(sent, datagram)| {
                 self.send(peer, datagram, None).or_else(|error| {
                     tracing::debug!(target: "rumormill_tokio::udp", %peer, %error, "not sent");
                     // Path MTU discovery expects to lose datagrams that are too long for the route.
@@ -179,7 +160,8 @@ impl Udp {
                         Err(failure(&error).after(sent))
                     }
                 })
-            })
+            },
+        )
     }
 
     fn send(&self, to: SocketAddr, contents: &[u8], segment_size: Option<usize>) -> io::Result<()> {
@@ -191,22 +173,12 @@ impl Udp {
             };
         };
         let send = |src_ip| {
-            let transmit = quinn_udp::Transmit {
-                destination,
-                ecn: None,
-                contents,
-                segment_size,
-                src_ip,
-            };
+            let transmit =
+                quinn_udp::Transmit { destination, ecn: None, contents, segment_size, src_ip };
             let socket = &self.socket;
-            socket.try_io(Interest::WRITABLE, || {
-                state.try_send(socket.into(), &transmit)
-            })
+            socket.try_io(Interest::WRITABLE, || state.try_send(socket.into(), &transmit))
         };
-        match self
-            .source
-            .filter(|source| source.is_ipv4() == to.is_ipv4())
-        {
+        match self.source.filter(|source| source.is_ipv4() == to.is_ipv4()) {
             // On failure, let the system choose the source address. The host may have lost `source`, or
             // have no route from it.
             Some(source) => send(Some(source)).or_else(|_| send(None)),
@@ -251,11 +223,7 @@ fn warn_of_fallback(error: &io::Error) {
 }
 
 fn unbound(address: SocketAddr) -> io::Result<Socket> {
-    let socket = Socket::new(
-        Domain::for_address(address),
-        Type::DGRAM,
-        Some(Protocol::UDP),
-    )?;
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
     buffers::enlarge(&socket);
     Ok(socket)
 }
@@ -332,10 +300,8 @@ mod tests {
     #[tokio::test]
     async fn datagrams_that_are_sent_together_arrive_as_they_were() -> io::Result<()> {
         for host in ["127.0.0.1:0", "[::1]:0"] {
-            let (sender, mut receiver) = (
-                Udp::bind(address(host)).await?,
-                Udp::bind(address(host)).await?,
-            );
+            let (sender, mut receiver) =
+                (Udp::bind(address(host)).await?, Udp::bind(address(host)).await?);
             let datagrams = [vec![1; 100], vec![2; 100], vec![3; 100], vec![4; 7]];
             assert!(sender.max_datagrams() >= datagrams.len());
             sender.send(receiver.address(), &datagrams.concat(), Some(100))?;
@@ -355,25 +321,13 @@ mod tests {
             let mut plain = Udp::new(UdpSocket::bind(host).await?, refusal).await?;
             let mut usual = Udp::bind(address(host)).await?;
             assert_eq!(plain.max_datagrams(), 1);
-            assert_eq!(
-                plain.send_all(usual.address(), &datagrams.concat(), Some(100)),
-                Ok(())
-            );
+            assert_eq!(plain.send_all(usual.address(), &datagrams.concat(), Some(100)), Ok(()));
             for batch in datagrams.chunks(usual.max_datagrams()) {
-                assert_eq!(
-                    usual.send_all(plain.address(), &batch.concat(), Some(100)),
-                    Ok(())
-                );
+                assert_eq!(usual.send_all(plain.address(), &batch.concat(), Some(100)), Ok(()));
             }
             for datagram in &datagrams {
-                assert_eq!(
-                    received(&mut usual).await?,
-                    (plain.address(), datagram.clone())
-                );
-                assert_eq!(
-                    received(&mut plain).await?,
-                    (usual.address(), datagram.clone())
-                );
+                assert_eq!(received(&mut usual).await?, (plain.address(), datagram.clone()));
+                assert_eq!(received(&mut plain).await?, (usual.address(), datagram.clone()));
             }
         }
         Ok(())
