@@ -33,6 +33,16 @@ fn a_sample_of_the_seeds_violates_no_invariant() {
     assert!(stress(&["--seed", "22", "--runs", "20"]).ends_with("no violation in 20 runs\n"));
 }
 
+#[test]
+fn restarted_nodes_that_a_virtual_seed_misleads_find_their_cluster() {
+    let report: Value =
+        serde_json::from_str(&stress(&["--seed=44", "--runs=1", "--json"])).expect("a document");
+    for kind in ["back to their sender", "to a joining node beside a cluster"] {
+        let count = &report["coverage"][format!("datagrams that a virtual seed led {kind}")];
+        assert!(count.as_u64() > Some(0), "none {kind}");
+    }
+}
+
 /// The seed has walks of 32 hops among three nodes, while most datagrams are duplicated.
 #[test]
 fn duplicates_do_not_multiply_the_walks_of_a_search() {

@@ -86,6 +86,11 @@ BUGS = {
         "true",
         search="--faults=1",
     ),
+    "a-virtual-seed-shortens-the-startup": Bug(
+        "protocols/lifecycle/seeds.rs",
+        "self.lost(view).next().is_none()",
+        "self.lost(view).all(|it| self.backend(&it).is_some())",
+    ),
     "survivors-blame-themselves": Bug(
         "protocols/roll_call.rs", "list.lacks_relays()", "false", search="--seed=3078"
     ),

@@ -357,6 +357,16 @@ mod tests {
         Ok(())
     }
 
+    #[tokio::test]
+    async fn a_datagram_can_leave_from_a_new_port() -> io::Result<()> {
+        let mut udp = Udp::bind(address("127.0.0.1:0")).await?;
+        udp.send_from_new_port(udp.address(), b"word")?;
+        let (source, datagram) = received(&mut udp).await?;
+        assert_ne!(source.port(), udp.address().port());
+        assert_eq!(datagram, b"word");
+        Ok(())
+    }
+
     /// The socket starts as on a host with `bindv6only`.
     #[test]
     fn a_socket_on_all_addresses_receives_ipv4_whatever_the_default_is() -> io::Result<()> {

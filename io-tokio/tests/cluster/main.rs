@@ -33,4 +33,5 @@ mod support;
 mod tcp;
 mod topics;
 mod translation;
+mod virtual_seeds;
 mod zones;

@@ -32,6 +32,8 @@ counters! {
     Drifted: "processes with a drifting clock",
     Client: "messages of clients",
     Displaced: "restarts at the address of another member",
+    BalancedToSender: "datagrams that a virtual seed led back to their sender",
+    BalancedPastCluster: "datagrams that a virtual seed led to a joining node beside a cluster",
     Rotated: "key rotations completed",
     RotationJudged: "of these, judged against all nodes",
     RotationWaited: "key rotations that waited for an unlisted member",

@@ -21,6 +21,7 @@ mod scripts;
 mod searches;
 mod services;
 mod shrink;
+mod virtual_seed;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -92,6 +93,11 @@ impl Scenario {
         // One seed in 50 tests short outages instead of a general scenario.
         if seed % 50 == 48 {
             draw.short_outages();
+            return draw.scenario;
+        }
+        // Another seed in 50 tests joins through a load balancer.
+        if seed % 50 == 44 {
+            draw.virtual_seed();
             return draw.scenario;
         }
         let is_overlay = seed % 10 == 3;

@@ -30,6 +30,9 @@ pub struct Scenario {
     pub(super) seeds: usize,
     /// Whether each non-seed node `i` joins through node `i - 1` instead of the seed nodes.
     pub(super) is_chained: bool,
+    /// Whether the only seed address is a load balancer in front of all nodes. All nodes then count
+    /// as seed nodes.
+    pub(super) has_virtual_seed: bool,
     pub(super) config: Config,
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
@@ -223,6 +226,7 @@ impl Scenario {
             first_number: 0,
             seeds: 1,
             is_chained: false,
+            has_virtual_seed: false,
             config: Config::default(),
             is_encrypted: false,
             has_drift: false,
@@ -370,6 +374,7 @@ impl fmt::Display for Scenario {
         let key = if self.is_encrypted { "encrypted" } else { "unencrypted" };
         write!(f, "{} nodes, {key}, with a latency of {:?}; ", self.nodes, self.latency)?;
         match self.seeds {
+            _ if self.has_virtual_seed => writeln!(f, "a load balancer is the seed of all")?,
             1 => writeln!(f, "{} is the seed of the others", self.name(0))?,
             seeds if self.first_number > 0 => {
                 writeln!(f, "{} are the seeds of all", self.names(&Vec::from_iter(0..seeds)))?

@@ -9,6 +9,7 @@
 //! the nodes' state, such as their member lists and table sizes.
 
 mod audience;
+mod balancer;
 pub(crate) mod cluster;
 mod disk;
 mod events;
@@ -252,6 +253,8 @@ impl<'a> ClusterSim<'a> {
             if let Some(nat) = &mut self.cluster.processes[pid].nat {
                 nat.open.insert(to);
             }
+            let to =
+                if to == balancer::ADDRESS { balancer::pick(&mut self.cluster, pid) } else { to };
             let Some(&receiver) = self.addresses.get(&to) else { continue };
             let path = (node, self.cluster.processes[receiver].node);
             if dont_fragment && !self.passes_mtu(path, bytes.len(), is_data) {

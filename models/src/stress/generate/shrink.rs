@@ -23,7 +23,10 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.sharding.iter_mut().for_each(|it| it.waits = false),
     |it| it.sharding.iter_mut().for_each(|it| (it.padding, it.delay) = Default::default()),
     |it| it.zones = 1,
-    |it| it.seeds = 1,
+    |it| {
+        it.seeds = 1;
+        it.has_virtual_seed = false;
+    },
     |it| it.is_chained = false,
     |it| it.latency = Duration::from_millis(1),
     |it| it.config.expected_size = None,

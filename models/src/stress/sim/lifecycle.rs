@@ -14,7 +14,7 @@ use rumormill_core::{Epoch, SocketPeer};
 
 use super::cluster::address;
 use super::process::{Clock, Nat, Pid, Process, State};
-use super::{ClusterSim, disk, workload};
+use super::{ClusterSim, balancer, disk, workload};
 use crate::simulate::below;
 use crate::stress::coverage::Counter;
 use crate::stress::oracles::overlay;
@@ -33,8 +33,8 @@ pub(super) const BEGINNING: u64 = 1_767_225_600_000;
 
 impl ClusterSim<'_> {
     /// Starts a node unless it is running. A process that is still leaving is killed first, as a
-    /// service manager would do. With `moves`, the node restarts on a new port, unless it is a
-    /// seed.
+    /// service manager would do. With `moves`, the node restarts on a new port, unless its address
+    /// is a seed.
     pub(super) fn start_node(&mut self, node: usize, moves: bool) -> Verdict {
         let incarnations = &self.cluster.nodes[node].incarnations;
         let (count, previous) = (incarnations.len(), incarnations.last().copied());
@@ -45,7 +45,8 @@ impl ClusterSim<'_> {
                 State::Leaving => self.stop(previous),
                 State::Stopped => {}
             }
-            let moves = moves && node >= self.cluster.scenario.seeds;
+            let scenario = self.cluster.scenario;
+            let moves = moves && (node >= scenario.seeds || scenario.has_virtual_seed);
             own.set_port(own.port() + u16::from(moves));
             self.cluster.nodes[node].address = own;
             self.cluster.audiences.release(previous);
@@ -78,6 +79,7 @@ impl ClusterSim<'_> {
         };
         let is_founder = node == 0 && self.cluster.scenario.seeds == 1;
         let seeds = match self.cluster.scenario.is_chained && node >= self.cluster.scenario.seeds {
+            _ if self.cluster.scenario.has_virtual_seed => vec![balancer::ADDRESS],
             true => vec![self.cluster.nodes[node - 1].address],
             false => {
                 (0..self.cluster.scenario.seeds).filter(|_| !is_founder).map(address).collect()

@@ -28,6 +28,7 @@ mod list;
 mod process;
 mod properties;
 mod synchronization;
+mod virtual_seeds;
 
 use rumormill_core::unstable::lifecycle::{Role, Trust};
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
@@ -54,6 +55,7 @@ type World<X> = Case<Host<X>, ()>;
 pub(super) fn suites() -> Vec<Suite> {
     [
         joining(),
+        virtual_seeds::suites(),
         restarting(),
         resuming(),
         naming(),

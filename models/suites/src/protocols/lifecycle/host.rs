@@ -18,7 +18,7 @@ use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
 use super::list::{Id, MemberList, State};
-use super::process::{Process, first};
+use super::process::{BALANCER, Process, first};
 use crate::framework::recast;
 
 pub(super) type Machine = Lifecycle<Id>;
@@ -166,6 +166,7 @@ impl<X: Protocol<Id>> Host<X> {
         let mut is_accepted = false;
         for effect in effects.drain() {
             match recast::<_, Effect<'_, Id, Machine>>(&effect) {
+                Effect::Send { to, .. } if *to == [BALANCER] => self.look_up(context),
                 Effect::Send { to, message } => {
                     to.iter().for_each(|to| self.send(context, *to, Message::Lifecycle(message)));
                 }
@@ -236,6 +237,13 @@ impl<X: Protocol<Id>> Host<X> {
         context.send(Datagram { from, to, record, message }, &lives);
     }
 
+    /// Models a lookup of the virtual seed. Any of its backends answers, without delay.
+    fn look_up(&mut self, context: &mut Cx<'_, X>) {
+        for node in context.choose(&self.process.backends, 1) {
+            self.request(context, Request::Answered { seed: BALANCER, node });
+        }
+    }
+
     /// Models one period of the membership protocol: contacts the seeds and the failed members, and
     /// fetches a member's list while the node's own list is incomplete.
     fn pass_period(&mut self, context: &mut Cx<'_, X>) {
@@ -246,7 +254,11 @@ impl<X: Protocol<Id>> Host<X> {
             Message::Recall(id, Recall { name: Some(name), is_remembered })
         };
         let Machine { seeds, remembered, .. } = &self.machine();
-        for &contact in &self.list.contacts {
+        // The life cycle itself repeats the lookup until the node has joined. Further lookups would only add states.
+        if seeds.contains(&BALANCER) && seeds.backend(&BALANCER).is_none() {
+            self.look_up(context);
+        }
+        for &contact in self.list.contacts.iter().filter(|it| **it != BALANCER) {
             let sought = remembered.at(&contact).filter(|_| !seeds.contains(&contact));
             if self.list.at(contact).is_none_or(|(_, state)| state != State::Alive) {
                 self.send(

@@ -16,6 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::host::{Host, Machine, NEVER, Timer};
 use super::list::{Id, State};
 
+/// A virtual seed. No process has this address.
+pub(super) const BALANCER: Id = Id { address: ModelPeer(4), epoch: 0 };
+
 /// The configuration of one incarnation of a node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Process {
@@ -23,6 +26,9 @@ pub(super) struct Process {
     pub(super) role: Role,
     pub(super) name: String,
     pub(super) seeds: Vec<Id>,
+    /// The addresses to which the [`BALANCER`] may lead this process.
+    pub(super) backends: Vec<Id>,
+    pub(super) expected_size: Option<u32>,
     pub(super) remembered: Vec<(Id, String)>,
     /// Whether some member keeps sending to the previous process at this address. The node then
     /// knows that a cluster exists, and never ends its startup phase.
@@ -47,11 +53,19 @@ pub(super) fn member(address: u8, seeds: &[u8]) -> Process {
         role: Role::Member,
         name,
         seeds,
+        backends: Vec::new(),
+        expected_size: None,
         remembered,
         is_sought,
         founding,
         cluster,
     }
+}
+
+/// A member whose only seed is virtual, and may lead to any of these addresses.
+pub(super) fn balanced(address: u8, backends: &[u8]) -> Process {
+    let backends = backends.iter().map(|it| first(*it).to_contact()).collect();
+    Process { seeds: vec![BALANCER], backends, ..member(address, &[]) }
 }
 
 impl Process {
@@ -81,7 +95,7 @@ impl Process {
         Settings {
             role: self.role,
             name: self.name.clone(),
-            expected_size: None,
+            expected_size: self.expected_size,
             started: self.id.epoch.into(),
             startup: if self.is_sought { NEVER } else { Ticks(1) },
             founding: self.founding,
