@@ -158,6 +158,8 @@ impl Service {
                 NotReady::Mismatch(..)
                     | NotReady::PartialMismatch(..)
                     | NotReady::SeedNotJoined
+                    | NotReady::SeedLeadsBack(_)
+                    | NotReady::SeedElsewhere(_)
                     | NotReady::AddressLost(_)
                     | NotReady::Founding
                     | NotReady::StoreFailed

@@ -468,6 +468,15 @@ pub enum Warning {
          label, and set adopt_data_from to the present label"
     )]
     ForeignData(String),
+    /// A node with another address answers at this seed, but this node cannot join through it.
+    #[error("cannot join through {seed} yet: {reason}")]
+    #[non_exhaustive]
+    VirtualSeed {
+        /// The seed.
+        seed: SocketAddr,
+        /// What prevents the join.
+        reason: super::NotReady,
+    },
 }
 
 /// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or

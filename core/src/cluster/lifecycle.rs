@@ -116,6 +116,7 @@ impl Lifecycle {
             Request::Seeds(seeds.iter().copied().map(SocketPeer::contact).collect()),
         );
         self.connectivity.mismatches.retain(|seed, _| self.machine.seeks(seed));
+        transport.datagrams.retain_lookups(|seed| self.machine.seeds.contains(seed));
     }
 
     pub(super) fn resume(&mut self, view: &NodeView, transport: &mut Transport, pause: Duration) {
@@ -433,7 +434,7 @@ impl Lifecycle {
         let sent = host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event));
         let lifecycle = LifecycleView { view, machine, connectivity };
         for (to, frame) in sent.filter_map(|(to, it)| Some((to, wire::write(lifecycle, it)?))) {
-            transport.send(view.now, &to, frame);
+            lifecycle.send(transport, &to, frame);
         }
     }
 }

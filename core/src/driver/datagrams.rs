@@ -19,7 +19,7 @@ use super::outbound::Outbound;
 use super::rotation::frame::KEY_MAGIC;
 use super::rotation::{Keys, RotationHost};
 use super::session::exchange::AGEING;
-use super::session::{Arrival, Encryption, OpenError, Opened, Sessions};
+use super::session::{Arrival, Encryption, LookupReply, OpenError, Opened, Sessions};
 use super::transmit::Transmits;
 use super::{
     Counters, DriverConfig, DriverError, FrameFilter, Mismatch, Refused, SendFailure, Transmit,
@@ -72,6 +72,8 @@ pub(crate) struct Datagrams {
     pub(crate) mismatches: Mismatches,
     /// Why the latest datagram was dropped, if it was.
     pub(crate) dropped: Option<Dropped>,
+    /// A seed, and the node that has just answered its [lookup](Self::look_up).
+    pub(crate) lookup_answer: Option<(SocketPeer, SocketPeer)>,
     counters: Counters,
     rotation: RotationHost,
 }
@@ -97,6 +99,7 @@ impl Datagrams {
             outbound: Outbound::new(config, epoch),
             mismatches: Mismatches::default(),
             dropped: None,
+            lookup_answer: None,
             counters: Counters::default(),
             rotation: RotationHost::new(me, config.keys.as_ref()),
         })
@@ -106,6 +109,24 @@ impl Datagrams {
     pub(crate) fn connect(&mut self, now: Duration, to: SocketPeer) {
         self.outbound.connect(&mut self.sessions, to);
         self.arm_handshake_timer(now);
+    }
+
+    /// Asks the node at a seed's address for the address that it advertises.
+    ///
+    /// If the seed is known to be virtual, the lookup leaves from a new port. A repeated lookup uses
+    /// the node's own port, since a firewall may block other ports.
+    pub(crate) fn look_up(&mut self, seed: SocketPeer, is_virtual: bool) {
+        let is_new = self.sessions.begin_lookup(seed);
+        let position = self.outbound.queue.end();
+        self.outbound.push_lookup(&self.sessions, seed);
+        if is_virtual && is_new {
+            self.outbound.queue.prefer_new_port(position);
+        }
+    }
+
+    /// Ends the lookups of addresses that are no longer seeds.
+    pub(crate) fn retain_lookups(&mut self, is_seed: impl Fn(&SocketPeer) -> bool) {
+        self.sessions.retain_lookups(is_seed);
     }
 
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
@@ -352,6 +373,10 @@ impl Datagrams {
         arrival: &Arrival,
         datagram: &mut [u8],
     ) -> Result<Option<Range<usize>>, OpenError> {
+        if let Some((seed, reply)) = self.sessions.on_lookup_reply(datagram, arrival) {
+            self.follow_lookup(now, seed, reply);
+            return Ok(None);
+        }
         let from = arrival.sender();
         let is_own = from == self.me.to_contact();
         if from.is_nowhere() || is_own && !self.sessions.may_end_own_check(datagram) {
@@ -382,6 +407,20 @@ impl Datagrams {
         self.arm_handshake_timer(now);
         self.arm_ageing_timer(now);
         opened
+    }
+
+    fn follow_lookup(&mut self, now: Duration, seed: SocketPeer, reply: LookupReply) {
+        match reply {
+            LookupReply::Node(node) => {
+                if node != seed {
+                    self.counters.outgoing.unanswered += self.sessions.abandon(seed) as u64;
+                }
+                self.lookup_answer = Some((seed, node));
+            }
+            LookupReply::Mismatch(mismatch) => {
+                self.mismatches.report(now, seed.address(), mismatch)
+            }
+        }
     }
 
     /// Validates and decodes a frame with `gate`, and counts the frame as accepted or refused.

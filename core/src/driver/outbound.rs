@@ -112,6 +112,13 @@ impl Outbound {
         }
     }
 
+    /// Queues the unanswered lookup of this seed, if there is one.
+    pub(super) fn push_lookup(&mut self, sessions: &Sessions, seed: SocketPeer) {
+        if let Some((envelope, hello)) = sessions.lookup(seed) {
+            self.queue.push_handshake(seed, Some(envelope), &hello);
+        }
+    }
+
     /// Queues the frames that have waited for a session.
     pub(super) fn send_waiting(&mut self, sessions: &mut Sessions, to: SocketPeer) {
         for frame in sessions.take_waiting(to) {
@@ -139,6 +146,8 @@ impl Outbound {
         });
         count.unanswered += expired as u64;
         for (to, datagram) in due {
+            // A lookup goes first, so that its answer can prevent a session with a virtual seed.
+            self.push_lookup(sessions, to);
             self.push_handshake(sessions, to, &datagram);
             // Frames may still be waiting if the peer answered the handshake from another address.
             self.send_waiting(sessions, to);

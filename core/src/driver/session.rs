@@ -31,6 +31,7 @@ mod format;
 #[doc(hidden)]
 pub mod handshake;
 mod hint;
+mod lookup;
 #[cfg_attr(not(feature = "encryption"), path = "session/nnpsk0/absent.rs")]
 mod nnpsk0;
 pub(crate) mod noise;
@@ -56,6 +57,7 @@ use backlog::Backlog;
 use crypto::{Crypto as _, Extensions};
 use format::{HEADER, TAG};
 use handshake::{Handshake, Limits, Protection};
+use lookup::Lookups;
 use noise::Noise;
 use secrets::Secrets;
 use translation::Translation;
@@ -64,6 +66,7 @@ use unvalidated::Budget;
 pub use encryption::{Encryption, ForwardSecrecy};
 pub(super) use envelope::{Arrival, Envelope};
 pub use format::HandshakeDatagram;
+pub(super) use lookup::LookupReply;
 pub use outcome::{Due, OpenError, Opened, Sealed};
 pub use parameters::Parameters;
 pub use rotation::KeyState;
@@ -89,6 +92,7 @@ pub struct Sessions {
     handshake: Handshake<Secrets>,
     noise: Noise<Secrets>,
     translation: Translation,
+    lookups: Lookups,
     backlog: Backlog,
     /// The budget for sending to unvalidated addresses. Only a node without a key can have one.
     unvalidated: Option<Budget>,
@@ -125,6 +129,7 @@ impl Sessions {
             noise: Noise::default(),
             stage: Encryption::Require,
             translation: Translation::default(),
+            lookups: Lookups::new(),
             backlog: Backlog::default(),
             unvalidated: None,
             mismatch: None,

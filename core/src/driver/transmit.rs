@@ -45,6 +45,10 @@ pub struct Transmit<'a> {
     /// is set only with [`Config::mtu_discovery`](crate::cluster::Config::mtu_discovery), for
     /// datagrams above `max_datagram`. If the system refuses them as too long, report no failure.
     pub dont_fragment: bool,
+    /// Whether the datagram should leave from a new source port. It goes to a seed that may be a load
+    /// balancer, which would send all datagrams from one port to the same node. The new port need
+    /// not receive anything. A driver that ignores this field may always reach the same node there.
+    pub prefers_new_port: bool,
 }
 
 impl<'a> Transmit<'a> {
@@ -148,11 +152,12 @@ struct Datagram {
     bytes: Range<usize>,
     is_paced: bool,
     dont_fragment: bool,
+    prefers_new_port: bool,
 }
 
 impl Datagram {
     fn new(to: SocketPeer, group: usize, bytes: Range<usize>) -> Self {
-        Self { to, group, bytes, is_paced: false, dont_fragment: false }
+        Self { to, group, bytes, is_paced: false, dont_fragment: false, prefers_new_port: false }
     }
 }
 
@@ -198,6 +203,11 @@ impl TransmitQueue {
     /// Sets [`Transmit::dont_fragment`] for the datagram at this position.
     pub(super) fn forbid_fragmentation(&mut self, position: usize) {
         self.datagrams[position].dont_fragment = true;
+    }
+
+    /// Sets [`Transmit::prefers_new_port`] for the datagrams from position `from` on.
+    pub(super) fn prefer_new_port(&mut self, from: usize) {
+        self.datagrams[from..].iter_mut().for_each(|it| it.prefers_new_port = true);
     }
 
     /// Adds a handshake datagram. If the queue is full, the datagram is dropped, and the handshake
@@ -254,6 +264,7 @@ impl TransmitQueue {
             segment_size,
             is_paced: first.is_paced,
             dont_fragment: first.dont_fragment,
+            prefers_new_port: first.prefers_new_port,
         })
     }
 

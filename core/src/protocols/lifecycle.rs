@@ -10,6 +10,7 @@
 //!
 //! ```text
 //! start: give the member list the seeds, and the members from before a restart   ▷ seeds, remembered
+//! if a seed leads to a node with another address: fetch the list from that node  ▷ seeds
 //! when the list is complete and has another member: announce this node to all    ▷ joining
 //! if no known node is in a cluster: wait a while for former members; then found a cluster together
 //! after this process was suspended for long: refresh the list, by the same steps as in joining
@@ -33,6 +34,7 @@
 //! copy of the replicated map, and [`History`] finds which broadcasts predate the node.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -311,6 +313,9 @@ impl<P: Peer> Lifecycle<P> {
 
     fn review(&mut self, context: &mut Context<'_, P, Self>, members: &[Listed<P>]) {
         self.retry_seeds(context);
+        if !self.joining.is_done() && self.leaving.allows_joining() {
+            self.seeds.retry_virtual(context);
+        }
         let is_overlay = self.settings.role == Role::Overlay;
         if self.remembered.review(context, members, self.joining.is_done(), is_overlay) {
             self.update_contacts(context);
@@ -370,6 +375,15 @@ impl<P: Peer> Lifecycle<P> {
         }
     }
 
+    /// Asks a member whether it shares a seed that leads back to this node. If such a seed leads all
+    /// nodes here, no other node ever answers there, and the members would wait for this node for ever.
+    fn ask_about_looping_seeds(&self, context: &mut Context<'_, P, Self>, member: P) {
+        let seeds = Vec::from_iter(self.seeds.looping(context.neighborhood()).take(MAX_INQUIRIES));
+        for seed in seeds {
+            context.send(Message::Inquiry { seed }, &[member]);
+        }
+    }
+
     fn knows_address(&self, view: &Neighborhood<P>, seed: &P) -> bool {
         let is_departed = self.departed.iter().any(|it| it.shares_place_with(seed));
         let is_listed = view.is_oneself(seed) || view.knows(seed) || is_departed;
@@ -397,6 +411,9 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
         match message {
             Message::Announce => context.send(Message::Status(self.status(view)), &[from]),
             Message::Status(status) => {
+                if status.stage == Stage::Waiting && !self.has_reached_seed(view) {
+                    self.ask_about_looping_seeds(context, from);
+                }
                 self.namesakes.on_status(from);
                 let joining = self.refreshing.as_mut().unwrap_or(&mut self.joining);
                 joining.on_status(context, self.settings.role, from, status)
@@ -405,6 +422,7 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 context.send(Message::Vouch { seed }, &[from]);
             }
             Message::Vouch { seed } if self.seeds.contains(&seed) && !self.leaving.has_begun() => {
+                self.seeds.on_vouch(view, seed, from);
                 context.send(Message::Fetch, &[from]);
             }
             Message::Flushed { next } => self.leaving.acknowledge(from, next),
@@ -444,6 +462,10 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 self.retry_seeds(context);
             }
             Request::ExpectSeeds => self.seeds.expect(),
+            Request::Answered { seed, node } if self.leaving.allows_joining() => {
+                self.seeds.on_answer(context, seed, node);
+            }
+            Request::Answered { .. } => {}
             Request::Rename(name) => self.settings.name = name,
             Request::Sought { is_certain } if is_certain || self.seeds.has_just_started() => {
                 self.seeds.restart(context, &self.settings);

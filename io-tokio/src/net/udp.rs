@@ -135,8 +135,21 @@ impl Udp {
 
     /// Sends datagrams without waiting for space in the socket's buffer.
     pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        if transmit.prefers_new_port
+            && self.send_from_new_port(transmit.destination, transmit.contents).is_ok()
+        {
+            return Ok(());
+        }
         self.fragmentation.prepare(&self.socket, transmit).map_err(|error| failure(&error))?;
         self.send_all(transmit.destination, transmit.contents, transmit.segment_size)
+    }
+
+    /// Sends one datagram from a temporary socket.
+    fn send_from_new_port(&self, to: SocketAddr, datagram: &[u8]) -> io::Result<usize> {
+        let mut address = self.address;
+        address.set_port(0);
+        let socket = bound(unbound(address)?, address)?;
+        socket.send_to(datagram, destination(address, to))
     }
 
     fn send_all(

@@ -138,6 +138,8 @@ impl Obstacle {
             NotReady::Joining
             | NotReady::Mismatch(..)
             | NotReady::PartialMismatch(..)
+            | NotReady::SeedLeadsBack(_)
+            | NotReady::SeedElsewhere(_)
             | NotReady::SeedNotJoined => Some(Self::Joining),
             NotReady::Isolated => Some(Self::Deserted),
             NotReady::Silence => Some(Self::Silence),

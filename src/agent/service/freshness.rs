@@ -98,7 +98,13 @@ fn is_cut_off(cause: Stale) -> bool {
     match cause {
         // A node may be joining without having lost contact. For example, in overlay mode it starts
         // to join again after all other members have left normally.
-        Stale::NotReady(NotReady::Joining | NotReady::SeedNotJoined | NotReady::Founding) => false,
+        Stale::NotReady(
+            NotReady::Joining
+            | NotReady::SeedNotJoined
+            | NotReady::SeedLeadsBack(_)
+            | NotReady::SeedElsewhere(_)
+            | NotReady::Founding,
+        ) => false,
         Stale::NotReady(_) | Stale::Uncertain(_) | Stale::MapOutdated => true,
         _ => false,
     }

@@ -61,8 +61,11 @@ impl Service {
 
     /// Waits for a node that is still joining, since it does not know the subscribers yet.
     async fn join(&self) -> Result<()> {
-        use NotReady::{Founding, Joining, Mismatch, SeedNotJoined};
-        if let Err(Founding | Joining | Mismatch(..) | SeedNotJoined) = self.cluster.readiness() {
+        use NotReady::{Founding, Joining, Mismatch, SeedElsewhere, SeedLeadsBack, SeedNotJoined};
+        if let Err(
+            Founding | Joining | Mismatch(..) | SeedNotJoined | SeedLeadsBack(_) | SeedElsewhere(_),
+        ) = self.cluster.readiness()
+        {
             timeout(JOIN_TIMEOUT, self.cluster.ready()).await.or(Err(SendError::NotJoined))??;
         }
         Ok(())

@@ -190,7 +190,7 @@ impl Endpoint {
             lifecycle.with_view(view).add_sought_name(&to, &mut message);
             lifecycle.outdated.withhold(&to, &mut message);
             services.broadcast.history.restrict(view, &to, &mut message);
-            transport.send(view.now, &to, Frame::Machine(message));
+            lifecycle.with_view(view).send(transport, &to, Frame::Machine(message));
         }
         lifecycle.observe(view, transport);
         // The assignment of shards to members also depends on failed members. Membership emits no
@@ -219,6 +219,9 @@ impl Endpoint {
         while let Some((from, kind)) = self.transport.paths.refused.pop() {
             let (services, cx) = &mut self.parts();
             services.on_refused(cx, from, kind);
+        }
+        if let Some((seed, node)) = self.transport.datagrams.lookup_answer.take() {
+            self.request_lifecycle(lifecycle::Request::Answered { seed, node });
         }
         while let Some((peer, mismatch)) = self.transport.datagrams.mismatches.poll() {
             self.lifecycle.on_mismatch(self.view.now, &mut self.events, peer, mismatch);

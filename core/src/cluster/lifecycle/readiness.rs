@@ -101,6 +101,17 @@ pub enum NotReady {
     /// An earlier run had the node's address and epoch; see [`Warning::EpochReused`].
     #[error("an earlier run of the node had the same epoch; restart it with a greater one")]
     EpochReused,
+    /// This seed is a virtual address, at which only the node itself has answered.
+    #[error(
+        "the seed {0} leads back to this node; start a second node, or start this one without seeds to found a cluster alone"
+    )]
+    SeedLeadsBack(SocketAddr),
+    /// A node answers at the address of a seed, but has not answered at this address, which it
+    /// advertises.
+    #[error(
+        "a seed advertises {0}, and has not answered there; check that address, and that this node can use its family, IPv4 or IPv6"
+    )]
+    SeedElsewhere(SocketAddr),
 }
 
 /// What the node has observed of the network.
@@ -230,7 +241,10 @@ impl LifecycleView<'_> {
                 Some(_) => NotReady::Joining,
                 None => match connectivity.mismatches.first_key_value() {
                     Some((seed, mismatch)) => NotReady::PartialMismatch(seed.address(), *mismatch),
-                    None => NotReady::Joining,
+                    None => {
+                        let mut seeds = machine.seeds.others();
+                        seeds.find_map(|it| self.obstacle_at(it)).unwrap_or(NotReady::Joining)
+                    }
                 },
             })
         }
@@ -247,12 +261,26 @@ impl LifecycleView<'_> {
         let is_it = |member: &Member| member.id.shares_place_with(&seed);
         if let Some(member) = self.absent(&members).into_iter().find(is_it) {
             events.warn(Warning::AbsentMember(member));
+        } else if machine.seeds.backend(&seed).is_some() {
+            if let Some(reason) = self.obstacle_at(seed).filter(|_| self.is_unjoined()) {
+                events.warn(Warning::VirtualSeed { seed: seed.address(), reason });
+            }
         } else if !members.iter().any(is_it)
             && !connectivity.mismatches.contains_key(&seed.to_contact())
             && (machine.remembered.is_empty() || machine.seeds.contains(&seed))
         {
             events.warn(Warning::SilentSeed(seed.address()));
         }
+    }
+
+    /// Why a virtual seed has not led to another member. `None` if it has, or is not virtual.
+    fn obstacle_at(self, seed: SocketPeer) -> Option<NotReady> {
+        let backend = self.machine.seeds.backend(&seed)?;
+        if backend.shares_place_with(&self.view.id()) {
+            return self.view.is_alone().then_some(NotReady::SeedLeadsBack(seed.address()));
+        }
+        let is_listed = self.view.list()?.at_place_of(&backend).is_some();
+        (!is_listed).then_some(NotReady::SeedElsewhere(backend.address()))
     }
 
     /// Returns [`NotReady::Mismatch`] if incompatible settings of the seeds keep this node from

@@ -10,6 +10,7 @@
 //! | `Announce` | a ping with the number 65535 that carries the sender's member record |
 //! | `Status` | an extension frame; from early 0.1.0, a ping ack (nonzero digest: it has joined) |
 //! | `Fetch` | a request for the first page of the member list, with the sender's record |
+//! | `Answered` | the reply to a *lookup*, a handshake datagram that precedes each `Fetch` to a seed |
 //! | `Page` | a page of the member list |
 //! | `Recall` | a membership update with one failed record, or a page request with two records |
 //! | `Inquiry`, `Vouch` | extension frames |
@@ -134,6 +135,25 @@ pub(crate) fn departure(members: &[Member]) -> cluster::Message {
 }
 
 impl LifecycleView<'_> {
+    /// Sends a frame of the life cycle or of the protocol stack.
+    ///
+    /// A member that asks a seed for its list first looks up which node answers there. A virtual
+    /// seed gets only the lookup, and the life cycle then asks that node directly.
+    pub(crate) fn send(self, transport: &mut Transport, to: &[SocketPeer], frame: Frame) {
+        let Self { view, machine, .. } = self;
+        let is_fetch =
+            matches!(&frame, Frame::Machine(Neighbors(List(it))) if it.kind == Kind::Ask { at: 0 });
+        if !is_fetch || view.list().is_none() {
+            return transport.send(view.now, to, frame);
+        }
+        let is_virtual = |peer: &SocketPeer| machine.seeds.backend(peer).is_some();
+        for seed in to.iter().filter(|it| it.is_contact() && machine.seeds.contains(it)) {
+            transport.datagrams.look_up(*seed, is_virtual(seed));
+        }
+        let direct = Vec::from_iter(to.iter().copied().filter(|it| !is_virtual(it)));
+        transport.send(view.now, &direct, frame);
+    }
+
     /// Turns an attempt to contact a lost member into a `Recall`, by adding that member's name. The
     /// member has either failed, or is remembered without being listed. A new process may run at
     /// its address by now. The name tells that process whether it is the restarted member or an

@@ -41,6 +41,15 @@ impl Envelope {
         MAGIC.len() + 1 + write_address(self.sender).len()
     }
 
+    /// Writes an IPv4 sender as an IPv4-mapped address. A reply's envelope may be no longer than the
+    /// request's, so this lets the reply name an IPv6 address.
+    pub(super) fn padded(mut self) -> Self {
+        if let Some(SocketAddr::V4(sender)) = self.sender {
+            self.sender = Some((sender.ip().to_ipv6_mapped(), sender.port()).into());
+        }
+        self
+    }
+
     pub(in crate::driver) fn write(self, out: &mut Vec<u8>) {
         out.extend(MAGIC.into_iter().chain([if self.is_mutual { MUTUAL } else { 0 }]));
         out.extend(write_address(self.sender));

@@ -175,14 +175,22 @@ impl<C: Crypto> Handshake<C> {
     }
 
     fn begin_attempt(&mut self, to: C::Peer) -> Signed<C> {
-        self.issued += 1;
-        let token = self.crypto.token(self.issued, None);
-        let hello =
-            self.crypto.sign(self.crypto.active_key(), Message::Hello(token, self.extensions));
+        let token = self.issue_token();
+        let hello = self.hello(token);
         let attempt =
             Attempt { token, retransmit: Some(hello), session: None, is_prolonged: false, age: 0 };
         self.attempts.insert(to, attempt);
         hello
+    }
+
+    /// Returns a new token for a Hello.
+    pub(super) fn issue_token(&mut self) -> C::Token {
+        self.issued += 1;
+        self.crypto.token(self.issued, None)
+    }
+
+    pub(super) fn hello(&self, token: C::Token) -> Signed<C> {
+        self.crypto.sign(self.crypto.active_key(), Message::Hello(token, self.extensions))
     }
 
     /// Retransmits after 1, 2, 4, ... ticks. Returns the peers whose attempts have timed out.

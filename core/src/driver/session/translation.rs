@@ -108,6 +108,10 @@ impl Translation {
     pub(super) fn is_anonymous(&self) -> bool {
         self.reachable == Reachable::No
     }
+
+    pub(super) fn forget_attempt(&mut self, peer: SocketPeer) {
+        self.attempts.remove(&peer);
+    }
 }
 
 impl Sessions {
@@ -138,7 +142,8 @@ impl Sessions {
             || it.attempts.contains_key(&to)
             || it.is_anonymous() && self.handshake.awaits_challenge(to);
         let is_silent = it.address.is_some() && self.handshake.unanswered_for(to) >= PROBE_AGE;
-        (is_known || is_silent).then(|| it.envelope(is_known))
+        let envelope = (is_known || is_silent).then(|| it.envelope(is_known))?;
+        Some(if to.address().is_ipv6() { envelope.padded() } else { envelope })
     }
 
     /// Reports, once, that a peer failed to reach this node at its advertised address. Returns the

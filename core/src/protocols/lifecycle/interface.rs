@@ -96,6 +96,8 @@ pub enum Message<P: Peer> {
     /// The receiver has tried to reach an earlier process at the sender's address, and the sender
     /// must decide whether to answer. If the receiver knows the seed, both nodes belong to the same
     /// cluster.
+    ///
+    /// A node also asks a waiting member about a virtual seed that leads back to the node itself.
     Inquiry {
         /// A seed of the sender.
         seed: P,
@@ -279,6 +281,14 @@ pub enum Request<P: Peer> {
     /// Stops at once. After a [`Notice::Leave`], the caller sends this request as soon as the
     /// departure has been announced.
     Close,
+    /// A node has answered at the address of a seed. The caller asks who is there whenever it
+    /// sends a [`Message::Fetch`] to a seed.
+    Answered {
+        /// The seed.
+        seed: P,
+        /// The address that the answering node advertises. It may be this node's own address.
+        node: P,
+    },
 }
 
 /// What the other parts of the node have to do.

@@ -218,7 +218,7 @@ impl<P: Peer> Joining<P> {
             let asks_all = fallback != Fallback::WatchSeeds || !self.all_wait();
             let members = context.neighborhood().peers().iter().copied();
             let members =
-                Vec::from_iter(members.filter(|it| asks_all || seeds.contains(it)).take(BURST));
+                Vec::from_iter(members.filter(|it| asks_all || seeds.lead_to(it)).take(BURST));
             self.announce(context, settings, &members);
         }
     }

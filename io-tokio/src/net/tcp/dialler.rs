@@ -64,6 +64,14 @@ impl Dialler {
         &slot.link.outbox
     }
 
+    /// Closes the connection to an address once its queue is empty. The next datagram opens a new one.
+    pub(super) fn disconnect(&mut self, to: SocketAddr) {
+        while self.tasks.try_join_next().is_some() {}
+        if let Some(slot) = self.slots.remove(&to) {
+            slot.link.outbox.close();
+        }
+    }
+
     /// Frees the least recently used slot. Unconnected slots are evicted first, so that unreachable
     /// addresses cannot displace live members.
     fn evict(&mut self, context: &Context) {

@@ -1,0 +1,116 @@
+//! A *lookup* finds the advertised address of the node that answers at a seed's address. The two
+//! differ if the seed is *virtual*: the address of a load balancer, or a second address of a host.
+//!
+//! ```text
+//! to look up a seed:
+//!     send it a Hello in a mutual envelope, so that the reply comes in an envelope too
+//! on the Challenge for that Hello, or on the Hello itself:
+//!     report the address in its envelope, and send no Answer
+//!     if that address is not the seed's: abandon any handshake with the seed
+//! ```
+//!
+//! A node avoids sessions with a virtual seed. The peer would have two sessions with this node, and
+//! would send in the wrong one. A balancer may also lead to another peer at any time.
+//!
+//! The responder takes a lookup for an ordinary Hello, and keeps no state. The reported address is
+//! not authenticated, so it needs a handshake like any other address.
+
+use alloc::collections::BTreeMap;
+
+use super::crypto::{Crypto as _, Message};
+use super::envelope::{Arrival, Envelope};
+use super::format::{self, Kind, Token};
+use super::hint::{self, Hint};
+use super::{HandshakeDatagram, Sessions};
+use crate::SocketPeer;
+use crate::driver::Mismatch;
+
+/// The token of each seed's unanswered lookup.
+pub(super) type Lookups = BTreeMap<SocketPeer, Token>;
+
+pub(in crate::driver) enum LookupReply {
+    /// The node with this advertised address has answered. It may be this node itself.
+    Node(SocketPeer),
+    Mismatch(Mismatch),
+}
+
+impl Sessions {
+    /// Begins a lookup, unless the previous one is unanswered. Returns whether the lookup is new.
+    pub(in crate::driver) fn begin_lookup(&mut self, seed: SocketPeer) -> bool {
+        let is_new = !self.lookups.contains_key(&seed);
+        if is_new {
+            self.lookups.insert(seed, self.handshake.issue_token());
+        }
+        is_new
+    }
+
+    /// The datagram of this seed's unanswered lookup, if there is one.
+    pub(in crate::driver) fn lookup(
+        &self,
+        seed: SocketPeer,
+    ) -> Option<(Envelope, HandshakeDatagram)> {
+        let hello = self.handshake.hello(*self.lookups.get(&seed)?);
+        let envelope = Envelope { sender: self.translation.address, is_mutual: true };
+        Some((envelope.padded(), format::encode(&hello)))
+    }
+
+    pub(in crate::driver) fn retain_lookups(&mut self, is_seed: impl Fn(&SocketPeer) -> bool) {
+        self.lookups.retain(|seed, _| is_seed(seed));
+    }
+
+    /// Returns the seed and its reply, if the datagram belongs to a lookup.
+    pub(in crate::driver) fn on_lookup_reply(
+        &mut self,
+        datagram: &[u8],
+        arrival: &Arrival,
+    ) -> Option<(SocketPeer, LookupReply)> {
+        if self.lookups.is_empty() {
+            return None;
+        }
+        match Kind::of(datagram).ok()? {
+            Kind::Hello | Kind::Challenge | Kind::Reject => {
+                self.on_lookup_packet(datagram, arrival)
+            }
+            Kind::Hint => match hint::decode(datagram, self.handshake.crypto.active_key()).ok()? {
+                (token, Hint::Mismatch(it)) => {
+                    Some((self.seed_of(token)?, LookupReply::Mismatch(it)))
+                }
+                (_, Hint::Source(_)) => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// Ends the handshake with `peer` if its Hello is unanswered. Returns the number of dropped frames.
+    pub(in crate::driver) fn abandon(&mut self, peer: SocketPeer) -> usize {
+        if !self.handshake.awaits_challenge(peer) {
+            return 0;
+        }
+        self.handshake.expire(peer);
+        self.translation.forget_attempt(peer);
+        self.backlog.take(peer, usize::MAX).len()
+    }
+
+    fn on_lookup_packet(
+        &mut self,
+        datagram: &[u8],
+        arrival: &Arrival,
+    ) -> Option<(SocketPeer, LookupReply)> {
+        let packet = format::decode(datagram).ok()?;
+        let (_, token, _) = format::fields(packet.message);
+        let seed = self.seed_of(token)?;
+        self.handshake.crypto.verify(&packet).ok()?;
+        if let Message::Reject(_, theirs) = packet.message {
+            let mismatch = self.handshake.extensions.lasting_mismatch(theirs)?;
+            return Some((seed, LookupReply::Mismatch(mismatch)));
+        }
+        self.lookups.remove(&seed);
+        let advertised = arrival.envelope.and_then(|it| it.sender).map(SocketPeer::contact);
+        let node = advertised.filter(|it| !it.is_nowhere()).unwrap_or(seed);
+        Some((seed, LookupReply::Node(node)))
+    }
+
+    fn seed_of(&self, token: Token) -> Option<SocketPeer> {
+        self.lookups.iter().find(|(_, it)| **it == token).map(|(seed, _)| *seed)
+    }
+}
