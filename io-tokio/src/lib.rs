@@ -49,7 +49,7 @@ pub use cluster::Cluster;
 pub use net::bind::SpawnError;
 pub use sent::Sent;
 pub use storage::keys::{
-    Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret,
+    Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
 };
 pub use system::epoch_now;
 
@@ -57,7 +57,6 @@ pub use system::epoch_now;
 #[doc(hidden)]
 pub use self::{
     log::warn_of_missing_key,
-    storage::keys::check_secrecy,
     text::{NotText, decode_text},
 };
 
