@@ -144,6 +144,63 @@ fn the_map_fills_a_long_link() {
     });
 }
 
+/// Lets a new node copy values of these lengths over a link, and returns the rate in Mbit/s. The time
+/// runs from the start of the pass.
+fn first_copy(lengths: &[usize], (rate, rtt, loss, _): (f64, u32, f64, f64)) -> f64 {
+    let mut testbed = Testbed::new(1, &Config::default(), rtt * MS / 2, 1);
+    let put = |(key, length): (usize, &usize)| Write::put(format!("{key:08}"), message(*length));
+    testbed.write(0, lengths.iter().enumerate().map(put));
+    testbed.run_for(10_000 * MS);
+    testbed.network.uplink = Some(Bottleneck { rate: rate * 1e6, queue: 50 * MS });
+    testbed.network.loss = loss;
+    testbed.start(&Config::default());
+    assert!(
+        testbed.run_until(10_000 * MS, |it| it.endpoint(1).map_status().repairing_from.is_some())
+    );
+    let began = testbed.now();
+    assert!(testbed.run_until(100_000 * MS, |it| it.endpoint(1).is_map_synchronized()));
+    let status = testbed.endpoint(1).map_status();
+    assert_eq!(status.keys, lengths.len() as u64);
+    assert_eq!(status.incomplete_repairs, 0);
+    lengths.iter().sum::<usize>() as f64 * 8e-6 / (testbed.now() - began).as_secs_f64()
+}
+
+/// Each map takes about 20 s at the least rate.
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn the_first_copy_fills_a_long_link() {
+    let rates =
+        LINKS.map(|link @ (.., least)| first_copy(&vec![LENGTH; least as usize * 250], link));
+    println!("the first copy: {rates:.1?} Mbit/s");
+    assert!(iter::zip(rates, LINKS).all(|(rate, (.., least))| rate >= least));
+}
+
+/// The answers to a whole window of queries would overflow the path's queue. One query at a time
+/// fetches 256 KiB of short values in a round trip, which is 26 Mbit/s.
+#[test]
+fn the_first_copy_of_short_and_long_values_is_pipelined() {
+    let lengths = [vec![LENGTH; 1500], vec![1 << 20; 20]].concat();
+    let rate = first_copy(&lengths, LINKS[0]);
+    assert!(rate > 45.0, "{rate}");
+}
+
+#[test]
+fn eight_senders_on_one_link_cause_no_suspicion() {
+    for queue in [20, 50, 500] {
+        let (mut testbed, id) = subscribed(9, 80 * MS);
+        testbed.network.bottleneck = Some(Bottleneck { rate: 10e6, queue: queue * MS });
+        let before = incarnations(&testbed);
+        let mut received = 0;
+        for _ in 0..300 {
+            (1..9).for_each(|node| _ = publish(&mut testbed, node, LENGTH));
+            testbed.run_for(100 * MS);
+            received += read(&mut testbed, id)[0];
+        }
+        assert!(received as usize * LENGTH > 30_000_000, "the link is not saturated: {received}");
+        assert_eq!(incarnations(&testbed), before, "with a queue of {queue} ms");
+    }
+}
+
 #[test]
 fn the_widened_windows_of_all_members_fit_into_a_subscription() {
     let (mut testbed, id) = subscribed(14, 160 * MS);

@@ -68,7 +68,8 @@ pub enum Capability {
     /// acknowledgements of a member without this capability.
     Overtaking,
     /// The member's replica of the map learns when a writer has left it behind, and then marks its
-    /// reads as stale. Writers wait for members without this capability.
+    /// reads as stale. Writers wait for members without this capability. The member also answers several
+    /// anti-entropy queries at once.
     Watermarks,
 }
 

@@ -77,6 +77,7 @@ mod lagging;
 mod leaf;
 mod message;
 mod pass;
+mod pipeline;
 mod replica;
 mod seen;
 mod settings;
@@ -465,6 +466,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
             }
             Request::Expect(writer, watermark) => self.expect(writer, watermark),
             Request::Progress => self.prolong_pass(),
+            Request::Window(queries) => self.set_window(queries),
             Request::Overflow => self.on_overflow(),
             Request::Route(route) => self.relaying.route = route,
         }

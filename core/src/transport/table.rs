@@ -225,6 +225,11 @@ impl Paths {
         self.sender(peer).is_some_and(|it| it.bulk.request_bytes() >= self.backlog())
     }
 
+    /// Whether enough anti-entropy traffic is queued for a peer to keep its path busy.
+    pub(crate) fn has_repair_backlog(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_some_and(|it| it.bulk.repair_bytes() >= self.backlog())
+    }
+
     /// Whether the path to a peer would drop another long query.
     pub(crate) fn drops_requests(&self, peer: SocketPeer) -> bool {
         let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);

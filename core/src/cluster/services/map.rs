@@ -39,6 +39,7 @@ mod recovery;
 mod returning;
 mod routing;
 mod sending;
+mod serving;
 mod starting;
 mod storage;
 mod succession;
@@ -61,13 +62,14 @@ use self::confirming::Confirmations;
 use self::lagging::Lagging;
 use self::leases::Leases;
 use self::owners::Owners;
-use self::pacing::Pacing;
+use self::pacing::{Pacing, answers_polls};
 use self::polling::Polling;
 use self::reading::Reader;
 use self::recovery::Recovery;
 use self::returning::CatchUp;
 use self::routing::Routing;
 use self::sending::send;
+use self::serving::Serving;
 use self::starting::FirstSync;
 use self::storage::Storage;
 use self::succession::Succession;
@@ -111,9 +113,7 @@ pub(crate) struct MapService {
     askers: Askers,
     clocks: Clocks,
     storage: Option<Storage>,
-    /// A peer that repairs its replica from this node sends a series of queries. This is the time
-    /// until which the next query may arrive. A leaving node stays until then.
-    serves_until: Duration,
+    serving: Serving,
     /// The counters of [`MapStatus`].
     changes: u64,
     repairs: u64,
@@ -148,7 +148,7 @@ impl MapService {
             askers: Askers::default(),
             clocks: Clocks::default(),
             storage,
-            serves_until: Duration::ZERO,
+            serving: Serving::default(),
             changes: 0,
             repairs: 0,
             incomplete_repairs: 0,
@@ -320,34 +320,61 @@ impl MapService {
         if is_left_behind && !self.lagging.admit(cx.view, from, &message) {
             return;
         }
-        let interval = cx.view.config.gossip_interval;
-        let message = match (&message, &mut self.storage) {
-            _ if cx.view.config.client => None,
-            (Message::Digest(digest), _) => {
-                cx.transport.paths.open(cx.now, from);
-                if digest.is_synchronized() {
-                    self.first_sync.request(cx.view, synchronization::Request::Digest);
-                    if !self.machine().is_synchronized()
-                        && self.first_sync.avoids(cx.lifecycle, from)
-                    {
-                        return;
-                    }
+        match message {
+            _ if cx.view.config.client => {}
+            Message::Digest(digest) => self.on_digest(cx, from, digest),
+            Message::Query(query) => {
+                if let Some(query) = self.serving.admit(cx, from, query) {
+                    self.serve(cx, from, query);
                 }
-                Some(message)
             }
-            (Message::Query(_), _) => {
-                self.serves_until = cx.now + interval;
-                self.succession.on_fetch(cx.now);
-                Some(message).filter(|_| cx.transport.paths.has_capacity_for_reply(from))
+            Message::Answer(answer) => self.on_answer(cx, from, answer),
+            Message::Writes { .. } | Message::Routed { .. } => {
+                self.step(cx, Event::Message { from, message })
             }
-            (Message::Answer(_), Some(storage)) => {
-                storage.defer(from, message, cx.now + 4 * interval)
+        }
+    }
+
+    fn on_digest(&mut self, cx: &mut Cx<'_>, from: SocketPeer, digest: map::Digest) {
+        cx.transport.paths.open(cx.now, from);
+        if digest.is_synchronized() {
+            self.first_sync.request(cx.view, synchronization::Request::Digest);
+            if !self.machine().is_synchronized() && self.first_sync.avoids(cx.lifecycle, from) {
+                return;
             }
-            (Message::Answer(_) | Message::Writes { .. } | Message::Routed { .. }, _) => {
-                Some(message)
-            }
+        }
+        self.step(cx, Event::Message { from, message: Message::Digest(digest) });
+    }
+
+    fn serve(&mut self, cx: &mut Cx<'_>, from: SocketPeer, query: map::Query) {
+        self.succession.on_fetch(cx.now);
+        if cx.transport.paths.has_capacity_for_reply(from) {
+            self.step(cx, Event::Message { from, message: Message::Query(query) });
+        }
+    }
+
+    fn on_answer(&mut self, cx: &mut Cx<'_>, from: SocketPeer, answer: map::Answer) {
+        if answer.is_cut_short() {
+            self.adapt_window(cx, from);
+        }
+        let until = cx.now + 4 * cx.view.config.gossip_interval;
+        let message = match &mut self.storage {
+            Some(storage) => storage.defer(from, Message::Answer(answer), until),
+            None => Some(Message::Answer(answer)),
         };
         message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
+    }
+
+    /// Fetches several ranges at once over a long link, as long as the disk keeps up.
+    fn adapt_window(&mut self, cx: &mut Cx<'_>, source: SocketPeer) {
+        let is_long = cx.transport.paths.flow_window(source) > 0;
+        let is_storing = self.storage.as_ref().is_some_and(|it| it.is_behind());
+        // Splits of ranges have the same capability as polls.
+        let is_wide = is_long && !is_storing && answers_polls(cx.view, source);
+        let window = if is_wide { serving::WINDOW } else { 1 };
+        if self.machine().window(source).is_some_and(|it| it != window) {
+            self.request(cx, Request::Window(window));
+        }
     }
 
     /// Handles a writer's [poll](polling), or a leaving node's [survey](succession).
@@ -565,6 +592,7 @@ impl Service for MapService {
             self.first_sync.deadline(),
             self.leases.deadline(),
             self.polling.deadline(),
+            self.serving.deadline(),
             self.succession.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(view.now),
@@ -594,6 +622,9 @@ impl Service for MapService {
             self.set_route(cx, route);
         }
         self.succession.on_timeout(cx, &self.protocol.machine);
+        while let Some((from, query)) = self.serving.pop_due(cx) {
+            self.serve(cx, from, query);
+        }
         if let Some((from, message)) = self.storage.as_mut().and_then(|it| it.pop_deferred(cx.now))
         {
             self.step(cx, Event::Message { from, message });
@@ -678,7 +709,7 @@ impl Service for MapService {
     /// confirmed, until no other node is copying from it, and until its [`succession`] is settled.
     fn is_flushed(&self, lifecycle: LifecycleView<'_>) -> bool {
         let is_unsent = self.has_written() && lifecycle.is_unjoined();
-        let is_serving = lifecycle.view.now < self.serves_until;
+        let is_serving = !self.serving.is_idle(lifecycle.view.now);
         self.confirmations.is_empty() && !is_unsent && !is_serving && self.succession.is_settled()
     }
 

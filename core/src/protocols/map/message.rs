@@ -94,6 +94,19 @@ pub struct Query {
     pub(super) probes: Vec<(Range, Probe)>,
 }
 
+impl Query {
+    /// The approximate memory that the query takes, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        let contents: usize = self.probes.iter().map(|(range, probe)| probe.size(range)).sum();
+        contents + size_of_val(&self.probes[..])
+    }
+
+    /// Whether the query belongs to the first phase of a pass.
+    pub(crate) fn begins_pass(&self) -> bool {
+        self.table == Table::Seen
+    }
+}
+
 /// Which part of a replica a query is about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Table {
@@ -108,6 +121,8 @@ pub(super) enum Probe {
     Compare(u128),
     /// Requests the items of the range, except the entries with these dots.
     Fetch(Vec<Dot>),
+    /// Asks for keys that divide the range into equal parts. Releases before 0.1.5 cannot read it.
+    Split,
 }
 
 impl Probe {
@@ -124,6 +139,13 @@ pub struct Answer {
     pub(super) number: u64,
     pub(super) floor: u64,
     pub(super) replies: Vec<Reply>,
+}
+
+impl Answer {
+    /// Whether the entries of a range did not all fit into the answer.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        self.replies.iter().any(|reply| matches!(reply, Reply::Entries { rest: Some(_), .. }))
+    }
 }
 
 /// The reply to one probe. If `rest` is set, the reply was cut short, and covers only the keys
@@ -146,6 +168,8 @@ pub(super) enum Reply {
         unknown: Vec<Dot>,
         rest: Option<Vec<u8>>,
     },
+    /// The keys that a `Split` probe has asked for, in order.
+    Bounds(Vec<Vec<u8>>),
 }
 
 impl<P: Peer> Wire for Message<P> {
@@ -229,6 +253,7 @@ impl Wire for Probe {
                 frame.byte(1);
                 frame.list(dots, write_dot);
             }
+            Self::Split => frame.byte(2),
         }
     }
 
@@ -236,6 +261,7 @@ impl Wire for Probe {
         match frame.byte()? {
             0 => frame.value().map(u128::from_be_bytes).map(Self::Compare),
             1 => frame.list(MAX_BRANCHING, read_dot).map(Self::Fetch),
+            2 => Ok(Self::Split),
             tag => Err(Malformed::UnknownKind { tag }),
         }
     }
@@ -258,6 +284,10 @@ impl Wire for Reply {
                 frame.list(unknown, write_dot);
                 Bounds::default().write(frame, rest.as_deref());
             }
+            Self::Bounds(bounds) => {
+                frame.byte(4);
+                frame.list(bounds, |frame, bound| frame.bytes(bound));
+            }
         }
     }
 
@@ -278,6 +308,7 @@ impl Wire for Reply {
                 unknown: frame.list(MAX_BRANCHING, read_dot)?,
                 rest: Bounds::default().read(frame)?,
             },
+            4 => Self::Bounds(frame.list(MAX_BRANCHING, read_key)?),
             tag => return Err(Malformed::UnknownKind { tag }),
         })
     }
@@ -317,6 +348,10 @@ fn write_entry(frame: &mut Writer<'_>, entry: &Entry) {
 
 fn read_entry(frame: &mut Reader<'_>) -> Result<Entry, Malformed> {
     Entry::decode(&frame.payload(MAX_ENTRY)?).map_err(|_| Malformed::Garbled)
+}
+
+fn read_key(frame: &mut Reader<'_>) -> Result<Vec<u8>, Malformed> {
+    Ok(frame.payload(MAX_KEY)?.to_vec())
 }
 
 fn write_dot(frame: &mut Writer<'_>, dot: &Dot) {

@@ -1,9 +1,12 @@
 //! An anti-entropy *pass*, in which one replica pulls its differences from another by range-based
 //! set reconciliation: lines 15 to 21 of [`map`](super).
 //!
-//! The pulling node keeps a stack of ranges that may differ, and has one query in flight. If a
-//! range has many items, the node splits it and sends the fingerprints of the subranges. Otherwise
-//! it fetches the range.
+//! The pulling node keeps a stack of ranges that may differ. If a range has many items, the node
+//! splits it and sends the fingerprints of the subranges. Otherwise it fetches the range.
+//!
+//! One query is in flight at a time, unless the driver widens the *window* to fill a long link. An
+//! empty replica has no keys at which to split a range among several queries, so it asks the peer for
+//! such keys.
 //!
 //! A pass has two phases. It first collects the *dots* (write ids) that the peer has *seen*, as
 //! intervals. It *stages* these: sets them aside without applying them. It then fetches the entries
@@ -11,7 +14,7 @@
 //! its entry means that the entry was deleted.
 
 use alloc::vec::Vec;
-use core::mem;
+use core::iter;
 
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +22,7 @@ use crate::protocols::map::entry::{Dot, Entry};
 use crate::protocols::map::message::{
     Answer, Digest, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
 };
+use crate::protocols::map::pipeline::Pipeline;
 use crate::protocols::map::seen::Interval;
 use crate::protocols::map::tree::{Item, Range, Tree};
 use crate::protocols::map::{Comparison, Map, Notice};
@@ -31,12 +35,8 @@ pub(super) struct Pass<P: Peer> {
     /// may have lost entries whose dots are already staged here.
     pub(super) peer: P,
     is_peer_synchronized: bool,
-    table: Table,
-    /// The stack of ranges that remain to be compared, the lowest on top.
-    todo: Vec<Range>,
-    /// The ranges of the query in flight.
-    asked: Vec<Range>,
-    /// The periods for which the query has been in flight.
+    pipeline: Pipeline,
+    /// The periods since the latest answer.
     waited: u8,
     /// The peer's seen dots, which this replica adopts only if the pass completes. Adopting a dot
     /// before its entry arrives would make the entry count as deleted.
@@ -58,9 +58,7 @@ impl<P: Peer> Map<P> {
         let pass = Pass {
             peer,
             is_peer_synchronized,
-            table: Table::Seen,
-            todo: Vec::from([Range::default()]),
-            asked: Vec::new(),
+            pipeline: Pipeline::new(Table::Seen),
             waited: 0,
             staged: Vec::new(),
             is_complete: true,
@@ -69,36 +67,52 @@ impl<P: Peer> Map<P> {
         self.ask(context, pass);
     }
 
-    /// Sends the next query. All of the peer's dots are staged before any entries are compared. In
+    /// Sends the next queries. All of the peer's dots are staged before any entries are compared. In
     /// the opposite order, the peer could accept a write in between, and this node would get its
     /// dot without its entry.
     fn ask(&mut self, context: &mut Context<'_, P, Self>, mut pass: Pass<P>) {
-        if pass.todo.is_empty() {
-            if pass.table == Table::Entries {
+        if pass.pipeline.is_done() {
+            if pass.pipeline.table == Table::Entries {
                 return self.finish(context, pass);
             }
-            pass.table = Table::Entries;
-            pass.todo = Vec::from([Range::default()]);
+            pass.pipeline = Pipeline::new(Table::Entries);
         }
+        while let Some(share) = pass.pipeline.share() {
+            let probes = self.next_probes(&mut pass.pipeline, share);
+            self.send_query(context, &mut pass, probes);
+        }
+        pass.waited = 0;
+        self.pass = Some(pass);
+    }
+
+    fn send_query(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        pass: &mut Pass<P>,
+        probes: Vec<(Range, Probe)>,
+    ) {
+        pass.pipeline.asked.push_back(probes.iter().map(|(range, _)| range.clone()).collect());
+        self.queries += 1;
+        let query = Query { number: self.queries, table: pass.pipeline.table, probes };
+        context.send(Message::Query(query), &[pass.peer]);
+    }
+
+    /// Takes up to `share` ranges from the stack, as far as their probes fit into a query.
+    fn next_probes(&self, pipeline: &mut Pipeline, share: usize) -> Vec<(Range, Probe)> {
         let mut probes = Vec::new();
         let mut size = 0;
-        while probes.len() + MAX_BRANCHING <= MAX_PROBES
-            && (probes.is_empty() || size < self.settings.batch as usize)
-            && let Some(range) = pass.todo.pop()
-        {
-            let new = match pass.table {
+        for range in iter::from_fn(|| pipeline.todo.pop()).take(share) {
+            let new = match pipeline.table {
                 Table::Seen => self.probes(&self.replica.seen().intervals, range, |_| None),
                 Table::Entries => self.probes(&self.replica.entries, range, |it| Some(it.dot())),
             };
             size += new.iter().map(|(range, probe)| probe.size(range)).sum::<usize>();
             probes.extend(new);
+            if probes.len() + MAX_BRANCHING > MAX_PROBES || size >= self.settings.batch as usize {
+                break;
+            }
         }
-        pass.asked = probes.iter().map(|(range, _)| range.clone()).collect();
-        pass.waited = 0;
-        self.queries += 1;
-        let query = Query { number: self.queries, table: pass.table, probes };
-        context.send(Message::Query(query), &[pass.peer]);
-        self.pass = Some(pass);
+        probes
     }
 
     fn probes<T: Item>(
@@ -125,9 +139,13 @@ impl<P: Peer> Map<P> {
         let entries = &self.replica.entries;
         let intervals = &self.replica.seen().intervals;
         let mut capacity = u64::from(self.settings.batch).max(1);
+        // The keys for many splits would not fit into an answer.
+        let is_single = query.probes.len() == 1;
         let reply = |(range, probe): (Range, Probe)| match (probe, query.table) {
             (Probe::Compare(theirs), Table::Seen) => compare(intervals, &range, theirs),
             (Probe::Compare(theirs), Table::Entries) => compare(entries, &range, theirs),
+            (Probe::Split, Table::Entries) if is_single => split(entries, &range),
+            (Probe::Split, _) => Reply::Differs,
             (Probe::Fetch(_), _) if capacity == 0 => Reply::Differs,
             (Probe::Fetch(_), Table::Seen) => {
                 let size = |_: &Interval| Interval::LENGTH as u64;
@@ -156,20 +174,20 @@ impl<P: Peer> Map<P> {
         answer: Answer,
     ) {
         self.replica.raise_floor(answer.floor);
-        let is_awaited = |pass: &mut Pass<P>| {
-            pass.peer == from
-                && answer.number == self.queries
-                && answer.replies.len() == pass.asked.len()
-        };
-        let Some(mut pass) = self.pass.take_if(is_awaited) else {
+        let is_cut_short = answer.is_cut_short();
+        let Some((mut pass, asked)) = self.take_awaiting(from, &answer) else {
             return self.on_late_answer(context, answer);
         };
         let mut differing = Vec::new();
         let mut lacking = Vec::new();
-        for (range, reply) in mem::take(&mut pass.asked).into_iter().zip(answer.replies) {
+        for (range, reply) in asked.into_iter().zip(answer.replies) {
             let rest = match reply {
                 Reply::Equal => None,
                 Reply::Differs => Some(range.start),
+                Reply::Bounds(bounds) => {
+                    differing.extend(range.divide(bounds));
+                    continue;
+                }
                 Reply::Intervals { intervals, rest } => {
                     let capacity =
                         (self.settings.intervals as usize).saturating_sub(pass.staged.len());
@@ -198,8 +216,24 @@ impl<P: Peer> Map<P> {
         if !entries.is_empty() {
             context.send(Message::Writes { entries, relay: Vec::new() }, &[from]);
         }
-        pass.todo.extend(differing.into_iter().rev());
+        // Each split follows a full answer, so the splitting ends.
+        if is_cut_short
+            && pass.pipeline.lacks_ranges()
+            && let [rest] = &differing[..]
+        {
+            self.send_query(context, &mut pass, Vec::from([(rest.clone(), Probe::Split)]));
+        } else {
+            pass.pipeline.todo.extend(differing.into_iter().rev());
+        }
         self.ask(context, pass);
+    }
+
+    /// Takes the pass if it awaits this answer. Also returns the ranges that the answer is about.
+    fn take_awaiting(&mut self, from: P, answer: &Answer) -> Option<(Pass<P>, Vec<Range>)> {
+        let pass = self.pass.as_mut().filter(|pass| pass.peer == from)?;
+        let age = self.queries.checked_sub(answer.number)?;
+        let asked = pass.pipeline.take_asked(age, answer.replies.len())?;
+        Some((self.pass.take()?, asked))
     }
 
     /// Merges the entries of an answer that is no longer awaited. Passes thus make progress even on
@@ -271,7 +305,16 @@ impl<P: Peer> Map<P> {
         self.pass.as_ref().is_some_and(|pass| pass.is_peer_synchronized)
     }
 
-    /// Restarts the timeout of the query in flight.
+    /// The most queries that the pass with this peer keeps in flight, if there is such a pass.
+    pub(crate) fn window(&self, peer: P) -> Option<u8> {
+        self.pass.as_ref().filter(|pass| pass.peer == peer).map(|pass| pass.pipeline.window)
+    }
+
+    pub(super) fn set_window(&mut self, queries: u8) {
+        self.pass.iter_mut().for_each(|pass| pass.pipeline.window = queries.max(1));
+    }
+
+    /// Restarts the timeout of the pass.
     pub(super) fn prolong_pass(&mut self) {
         self.pass.iter_mut().for_each(|pass| pass.waited = 0);
     }
@@ -287,6 +330,11 @@ impl<P: Peer> Map<P> {
 
 fn compare<T: Item>(tree: &Tree<T>, range: &Range, theirs: u128) -> Reply {
     if tree.fingerprint_of(range) == theirs { Reply::Equal } else { Reply::Differs }
+}
+
+fn split<T: Item>(tree: &Tree<T>, range: &Range) -> Reply {
+    let parts = tree.split(range, tree.count(range).min(MAX_BRANCHING));
+    Reply::Bounds(parts.into_iter().skip(1).map(|part| part.start).collect())
 }
 
 /// Takes items until `capacity` is used up. Also returns the key of the first item left over.

@@ -149,6 +149,10 @@ pub enum Request<P: Peer> {
     /// Data is still arriving from the peer of the pass, so the pass should not time out.
     #[doc(hidden)]
     Progress,
+    /// Lets the pass in progress keep this many queries in flight. With more than one, the peer must
+    /// run 0.1.5 or later.
+    #[doc(hidden)]
+    Window(u8),
 }
 
 /// What the map reports to the application.

@@ -43,6 +43,22 @@ pub(super) struct Range {
     pub(super) end: Option<Vec<u8>>,
 }
 
+impl Range {
+    /// Divides the range at these keys. Keys outside the range or out of order are ignored, so the
+    /// parts always cover the range exactly.
+    pub(super) fn divide(mut self, bounds: Vec<Vec<u8>>) -> Vec<Self> {
+        let mut parts = Vec::new();
+        for bound in bounds {
+            if self.start < bound && self.end.as_ref().is_none_or(|end| bound < *end) {
+                parts.push(Self { start: self.start, end: Some(bound.clone()) });
+                self.start = bound;
+            }
+        }
+        parts.push(self);
+        parts
+    }
+}
+
 /// A set of items, ordered by key. Equality, hashing and serialisation ignore the division into
 /// leaves.
 #[derive(Clone)]

@@ -12,7 +12,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::mem;
+use core::{iter, mem};
 
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
@@ -238,6 +238,13 @@ impl Outgoing {
 
     pub(crate) fn request_bytes(&self) -> usize {
         self.requests
+    }
+
+    /// The unsent bytes of the frames of the class `Repair`.
+    pub(crate) fn repair_bytes(&self) -> usize {
+        let sent = iter::once(self.offset).chain(iter::repeat(0));
+        let repairs = self.frames.iter().zip(sent).filter(|(it, _)| it.class == Class::Repair);
+        repairs.map(|(frame, sent)| frame.len() - sent).sum()
     }
 
     pub(crate) fn urgent_bytes(&self) -> usize {

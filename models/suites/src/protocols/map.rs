@@ -46,6 +46,8 @@ pub(super) fn suites() -> Vec<Suite> {
                        range; one message is duplicated";
     let racing_about = "the map: a node writes at any time while another one copies its replica; \
                         one message is lost, and one is duplicated";
+    let pipelined_about = "the map: a node copies four keys with up to three queries in flight, while \
+                           one key is deleted; one message is lost, and one is duplicated; one pass";
     let full_about = "the map: one of two replicas is full, and both have writes; up to four \
                       passes, in rounds";
     let overflow_about = "the map: both of two nodes write; a message is lost, and one node reports at any \
@@ -103,6 +105,10 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("map-racing-2", racing_about, racing::<Machine>).with_bugs(
             racing::<Seeded>,
             &[("stages_after_the_entries", KEPT), ("ignores_the_query_number", KEPT)],
+        ),
+        Suite::new("map-pipelined-2", pipelined_about, pipelined::<Machine>).with_bugs(
+            pipelined::<Seeded>,
+            &[("finishes_with_queries_in_flight", KEPT), ("forgets_the_last_part", KEPT)],
         ),
         Suite::new("map-full-2", full_about, full::<Machine>).with_bugs(
             full::<Seeded>,
@@ -228,6 +234,20 @@ fn racing<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case.setting.requests = requests([(0, put("a"))]);
     case.setting.faults.loss = Fault::AtMost(1);
     case.setting.faults.duplication = Fault::AtMost(1);
+    case
+}
+
+/// Only node 1 begins a pass, and it widens its window at any time.
+fn pipelined<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let source = origin().written(0xb, &[put("b"), put("c"), put("d")]);
+    let mut case = case(&[source, Disk::blank()], &settings(), SAFETY);
+    case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
+    case.setting.first_requests = vec![(ModelPeer(0), Request::Compare(ModelPeer(1)))];
+    case.setting.requests = requests([(0, delete("c"))]);
+    case.setting.requests.push((ModelPeer(1), Request::Window(3)));
+    case.setting.faults.loss = Fault::AtMost(1);
+    case.setting.faults.duplication = Fault::AtMost(1);
+    stop_after(1, &mut case);
     case
 }
 

@@ -95,35 +95,48 @@ pub(super) const BUGS: &[Bug] = &[
         name: "stages_after_the_entries",
         thought: "the two tables can be compared in any order",
         file: PASS,
-        right: "if pass.table == Table::Entries {
+        right: "if pass.pipeline.table == Table::Entries {
                 return self.finish(context, pass);
             }
-            pass.table = Table::Entries;
-            pass.todo = Vec::from([Range::default()]);
+            pass.pipeline = Pipeline::new(Table::Entries);
         }",
-        wrong: "if pass.table == Table::Seen {
+        wrong: "if pass.pipeline.table == Table::Seen {
                 return self.finish(context, pass);
             }
-            pass.table = Table::Seen;
-            pass.todo = Vec::from([Range::default()]);
-        } else if pass.todo == [Range::default()] {
-            pass.table = Table::Entries;
+            pass.pipeline = Pipeline::new(Table::Seen);
+        } else if pass.pipeline.todo == [Range::default()] {
+            pass.pipeline.table = Table::Entries;
         }",
+    },
+    Bug {
+        name: "finishes_with_queries_in_flight",
+        thought: "a pass is over when no range is left to ask about",
+        file: "protocols/map/pipeline.rs",
+        right: "self.todo.is_empty() && self.asked.is_empty()",
+        wrong: "self.todo.is_empty()",
+    },
+    Bug {
+        name: "forgets_the_last_part",
+        thought: "each bound ends a part of the range",
+        file: "protocols/map/tree.rs",
+        right: "parts.push(self);",
+        wrong: "",
     },
     Bug {
         name: "resumes_a_pass_after_a_restart",
         thought: "a node that has restarted has all that it had before",
         file: PASS,
         right: "context.notify(Notice::Compared { with: pass.peer, result: Comparison::Incomplete });",
-        wrong: "let (peer, todo) = (context.neighbors(1)[0], pass.asked.clone());
-            self.ask(context, Pass { peer, todo, ..pass });",
+        wrong: "let mut pass = Pass { peer: context.neighbors(1)[0], ..pass };
+            pass.pipeline.todo = pass.pipeline.asked.drain(..).flatten().collect();
+            self.ask(context, pass);",
     },
     Bug {
         name: "ignores_the_query_number",
         thought: "with one query in flight, any answer is the answer to it",
         file: PASS,
-        right: "&& answer.number == self.queries",
-        wrong: "",
+        right: "self.queries.checked_sub(answer.number)?",
+        wrong: "0",
     },
     Bug {
         name: "drops_before_the_replacement_fits",
