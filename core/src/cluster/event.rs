@@ -403,7 +403,7 @@ pub enum Warning {
          writes that are on no disk may be lost"
     )]
     IncompleteReplica(Member),
-    /// This member has broadcasts of an earlier run with this node's address and epoch. The node
+    /// This member has messages of an earlier run with this node's address and epoch. The node
     /// stays [not ready](super::NotReady::EpochReused), and confirms nothing. Emitted once.
     #[error(
         "{0} has messages of an earlier run with this node's epoch, and would drop new ones as \

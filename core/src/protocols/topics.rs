@@ -204,6 +204,11 @@ impl<P: Peer> Topics<P> {
         }
     }
 
+    /// An upper bound of the sequence numbers that this node has used on any link.
+    pub(crate) fn published(&self) -> u64 {
+        self.published
+    }
+
     /// The members, and the former ones that are not [forgotten](Request::Forget).
     pub fn members(&self) -> impl Iterator<Item = P> {
         self.links.keys().copied()

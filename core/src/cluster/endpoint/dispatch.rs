@@ -81,6 +81,7 @@ impl Endpoint {
         use Extension::{Inquiry, Status, Vouch};
         self.adjust_flow();
         match frame {
+            Frame::Topics(ref message) if !self.check_epoch_of_topics(from, message) => {}
             Frame::Machine(message) => self.receive_message(from, message),
             Frame::Extension(it @ (Status { .. } | Inquiry { .. } | Vouch { .. })) => {
                 self.lifecycle.on_extension(&self.view, &mut self.transport, from, it);

@@ -14,7 +14,11 @@
 //!   if it is a digest that replies to a recent request then the epoch is reused
 //!   else ask that peer for its digest entry     ▷ One damaged datagram must not disable the node
 //! ```
+//!
+//! Publications are numbered, too. A publisher asks each member for an acknowledgement before its
+//! first publication, so topics need no request of their own.
 
+use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -24,7 +28,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::{Message, Warning};
 use crate::driver::Dropped;
 use crate::driver::session::OpenError;
-use crate::protocols::{membership, reach, streams};
+use crate::protocols::{membership, reach, streams, topics};
 use crate::stacks::{delivery, provider};
 use crate::transport::frame::Frame;
 
@@ -56,6 +60,8 @@ impl TimeCheck {
 pub(super) struct EpochCheck {
     /// When the node last asked a peer for its digest entry.
     asked_at: Option<Duration>,
+    /// Whether a peer has acknowledged more publications than the node had sent.
+    has_excessive_ack: bool,
 }
 
 impl Endpoint {
@@ -126,14 +132,40 @@ impl Endpoint {
         }
     }
 
+    /// As `check_epoch`, for a message of the topics.
+    pub(super) fn check_epoch_of_topics(
+        &mut self,
+        from: SocketPeer,
+        message: &topics::Message,
+    ) -> bool {
+        let topics::Message::Ack { received, .. } = *message else {
+            return true;
+        };
+        if self.view.is_epoch_reused {
+            return false;
+        } else if received <= self.services.topics.machine().published() {
+            return true;
+        }
+        // Without encryption, one such acknowledgement may be a damaged one.
+        let is_repeated = mem::replace(&mut self.epoch_check.has_excessive_ack, true);
+        if is_repeated || self.is_encrypted() {
+            self.report_reused_epoch(from);
+        }
+        false
+    }
+
+    fn report_reused_epoch(&mut self, witness: SocketPeer) {
+        self.view.is_epoch_reused = true;
+        self.events.warn(Warning::EpochReused(self.view.describe(witness)));
+    }
+
     fn on_excessive_digest(&mut self, from: SocketPeer, is_reply: bool) {
         if self.view.is_epoch_reused {
             return;
         }
         let is_recent = |at| self.view.now < at + REPLY_TIMEOUT;
         if is_reply && self.epoch_check.asked_at.is_some_and(is_recent) {
-            self.view.is_epoch_reused = true;
-            self.events.warn(Warning::EpochReused(self.view.describe(from)));
+            self.report_reused_epoch(from);
         } else {
             self.ask_for_own_head(from);
         }

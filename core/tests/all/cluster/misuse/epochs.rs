@@ -87,6 +87,27 @@ fn nothing_is_confirmed_whichever_datagram_of_the_join_is_lost() {
 }
 
 #[test]
+fn publications_reveal_a_reused_epoch_too() {
+    let mut nodes = settled(3);
+    nodes.all[0].subscribe(nodes.now, "topic").expect("a valid pattern");
+    let count_confirmed = |nodes: &mut Nodes| {
+        for _ in 0..10 {
+            let _may_be_refused =
+                nodes.all[2].publish_confirmed(nodes.now, "topic", "", &Requirement::default());
+            nodes.wait(3000 * MS);
+        }
+        let events = iter::from_fn(|| nodes.all[2].poll_event());
+        events
+            .filter(|it| matches!(it, Event::PublicationOutcome { outcome: Outcome::Met(_), .. }))
+            .count()
+    };
+    assert!(count_confirmed(&mut nodes) > 0);
+    restart(&mut nodes, 1);
+    assert_eq!(count_confirmed(&mut nodes), 0);
+    assert_eq!(nodes.all[2].readiness(), Err(NotReady::EpochReused));
+}
+
+#[test]
 fn a_greater_epoch_raises_no_alarm() {
     let mut nodes = after_broadcasts(10);
     restart(&mut nodes, 2);
