@@ -50,7 +50,7 @@ impl Identity {
             ),
             Err(_) if has_supported_curve => format!(
                 "the key lacks its public part, which Java's keytool omits, or is damaged; write a complete key with \
-                 `openssl ec -in {} -conv_form uncompressed -out complete.key`",
+                 `openssl ec -in '{}' -conv_form uncompressed -out complete.key`",
                 key.display()
             ),
             Err(_) => "the key is damaged or not supported; use P-256, P-384, Ed25519, or RSA with 2048 to 4096 bits".into(),
