@@ -259,7 +259,7 @@ fn a_node_says_whether_it_encrypts_and_whether_others_can_read_its_key() {
     fs::set_permissions(&file, Permissions::from_mode(0o644)).expect("a file of the test");
     nodes.keys(&at_keyed);
     let warning = keyed.wait_for_stderr("a restart would fail");
-    assert!(warning.ends_with("if it may have been read\n"), "{warning}");
+    assert!(warning.ends_with("defaultMode and fsGroup)\n"), "{warning}");
 }
 
 #[test]

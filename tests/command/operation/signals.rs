@@ -212,6 +212,7 @@ fn settings_are_checked_without_a_start() {
     assert_eq!((right.code, &right.err[..]), (Some(0), "the settings are valid\n"));
     let open = check("bind = \"192.0.2.1:7101\"\n");
     assert!(open.code == Some(0) && open.err.contains("without a key"), "{open:?}");
+    let trace = file.with_file_name("none/a.trace");
     for (wrong, reason) in [
         ("view = 0", "line 1: give a whole number from 1 to 250, in `view`"),
         ("max_datagram = 1.5", "give a whole number from 233 to 65507"),
@@ -222,12 +223,13 @@ fn settings_are_checked_without_a_start() {
         ("http = \"127.0.0.1:80\"\nhttp_token_file = \"/none\"", "cannot read /none"),
         ("share = \"/none\"", "/none"),
         ("colour = 1", "unknown field `colour`"),
-        ("record = \"/none/a.trace\"\nshare = \"/none\"", "the directory /none"),
+        (&format!("record = {trace:?}\nshare = \"/none\""), "the directory /none"),
         ("join = \"127.0.0.1:7101\"", "expected a list in square brackets, in `join`"),
     ] {
         let refused = check(wrong);
         assert!(refused.error().contains(reason), "{refused:?}");
     }
+    assert!(!file.with_file_name("none").exists(), "a check creates no directory");
     // Errors are reported in stages: syntax, then single settings, then conflicts between settings.
     for (wrong, reasons) in [
         ("seed = \nlabel = a\nview = \nhot 3\n", ["line 1: ", "line 2: ", "line 3: ", "line 4: "]),
