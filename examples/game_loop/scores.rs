@@ -1,7 +1,7 @@
 //! The shards of this node. Each counts the points of some players.
 //!
 //! The last holder of a shard stores it in its own directory. After the whole cluster has left,
-//! start that node first.
+//! start that node first, and without seeds. Start the others once it has counted a point.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -109,11 +109,15 @@ impl ServiceError {
 pub(super) fn check_usable(lifecycle: LifecycleView<'_>) -> Result<(), ServiceError> {
     match () {
         () if lifecycle.is_leaving() => Err(ServiceError::Closed),
-        () if lifecycle.view.is_epoch_reused => Err(SendError::EpochReused.into()),
         () if lifecycle.view.is_overlay() => Err(ServiceError::Overlay),
         () if lifecycle.view.config.client => Err(ServiceError::Client),
         () => Ok(()),
     }
+}
+
+/// Checks that the members are not known to take this node's messages for those of an earlier run.
+pub(super) fn check_epoch(lifecycle: LifecycleView<'_>) -> Result<(), SendError> {
+    if lifecycle.view.is_epoch_reused { Err(SendError::EpochReused) } else { Ok(()) }
 }
 
 /// Checks that the node has joined. Also fails shortly after a lone start, while members from an
@@ -140,6 +144,7 @@ pub(super) fn check_askable(lifecycle: LifecycleView<'_>) -> Result<(), ServiceE
     if !(lifecycle.view.runs_shards && lifecycle.machine.leaving.is_flushing()) {
         check_usable(lifecycle)?;
     }
+    check_epoch(lifecycle)?;
     check_joined(lifecycle)?;
     check_listed(lifecycle)
 }

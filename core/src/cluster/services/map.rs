@@ -44,6 +44,7 @@ mod starting;
 mod storage;
 mod succession;
 mod watch;
+mod writers;
 mod writing;
 
 use alloc::vec::Vec;
@@ -74,7 +75,9 @@ use self::starting::FirstSync;
 use self::storage::Storage;
 use self::succession::Succession;
 use self::watch::Watches;
+use self::writers::BusyWriters;
 use super::Service;
+use super::error::check_epoch;
 use super::machine::ServiceMachine;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
@@ -104,6 +107,7 @@ pub(crate) struct MapService {
     polling: Polling,
     lagging: Lagging,
     succession: Succession,
+    busy_writers: BusyWriters,
     /// The members that were catching up when this node left with the last complete replica.
     pub(super) incomplete: Vec<Member>,
     owners: Owners,
@@ -141,6 +145,7 @@ impl MapService {
             polling: Polling::default(),
             lagging: Lagging::default(),
             succession: Succession::default(),
+            busy_writers: BusyWriters::default(),
             incomplete: Vec::new(),
             leases: Leases::default(),
             watches: Watches::default(),
@@ -400,9 +405,8 @@ impl MapService {
         } else {
             ReplicaState::CatchingUp
         };
-        let seen = self.machine().replica().seen();
-        let have = seen.prefix(watermark.writer);
-        let report = MapReport { have, others: seen.beyond_prefix(watermark.writer), replica };
+        let have = self.machine().replica().seen().prefix(watermark.writer);
+        let report = MapReport { writer: watermark.writer, have, replica };
         cx.send(&[from], Frame::Extension(Extension::MapReport { report, is_survey }));
     }
 
@@ -413,10 +417,13 @@ impl MapService {
         report: MapReport,
         is_survey: bool,
     ) {
+        if report.writer != self.machine().next_dot().writer {
+            return self.succession.on_progress(from, report.writer, report.have);
+        }
         self.polling.on_report(from, report.have, report.replica);
         if is_survey {
             let may_be_skipped = report.have < self.writes() && self.polling.deadline().is_some();
-            self.succession.on_report(from, report, may_be_skipped);
+            self.succession.on_report(from, report.replica, may_be_skipped);
         } else {
             self.succession.on_busy_writer(now);
         }
@@ -470,6 +477,7 @@ impl MapService {
         } else if let Some(error) = storage.and_then(|storage| storage.error.clone()) {
             return Err(WriteError::Store(error));
         }
+        check_epoch(cx.lifecycle).map_err(WriteError::Unconfirmable)?;
         let write = write.stamped(cx.view);
         self.machine().check(&write)?;
         let is_storing = storage.is_some_and(|it| it.is_behind());
@@ -523,6 +531,7 @@ impl MapService {
                         let before = old.as_ref().map_or(0, Entry::stamp);
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
+                        self.busy_writers.on_entry(cx.view, entry);
                     } else if let Some(own) = &new {
                         self.polling.on_write(cx.view, own.size());
                     }
@@ -612,6 +621,7 @@ impl Service for MapService {
             let is_period = timer == Event::Timer(map::Timer::Period);
             self.step(cx, timer);
             if is_period {
+                self.busy_writers.on_period();
                 let requests = self.lagging.on_period(cx, &self.protocol.machine);
                 requests.into_iter().flatten().for_each(|request| self.request(cx, request));
             }
@@ -702,7 +712,7 @@ impl Service for MapService {
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.confirmations.flush(cx, self.writes());
         self.polling.flush(cx.now, self.writes());
-        self.succession.begin(cx.view, &self.protocol.machine);
+        self.succession.begin(cx.view, &self.protocol.machine, &self.busy_writers);
     }
 
     /// A leaving node may hold the only copy of a write. So it waits until its own writes are

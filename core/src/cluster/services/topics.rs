@@ -43,7 +43,7 @@ use self::draining::Draining;
 use self::slow_links::SlowLinks;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
-use super::error::{ServiceError, check_joined, check_listed, check_usable};
+use super::error::{ServiceError, check_epoch, check_joined, check_listed, check_usable};
 use super::fitness::Fitness;
 use super::machine::ServiceMachine;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, required_share};
@@ -415,6 +415,7 @@ impl TopicsService {
         let topic = Subject::new(topic)?;
         PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
         check_usable(cx.lifecycle)?;
+        check_epoch(cx.lifecycle)?;
         check_listed(cx.lifecycle)?;
         if !self.machine().has_learned() {
             check_joined(cx.lifecycle)?;

@@ -98,7 +98,7 @@ pub enum WriteError {
     #[error("earlier writes are still in flight, so this one was not made; try again later")]
     Blocked,
     /// The requested confirmation is not possible. The reasons are the same as for a confirmed
-    /// broadcast.
+    /// broadcast. A [reused epoch](SendError::EpochReused) prevents plain writes, too.
     #[error("the write was not made, since it cannot be confirmed: {0}")]
     Unconfirmable(SendError),
     /// The latest commit has failed for this reason.

@@ -143,6 +143,10 @@ impl Server {
             true => self.silence.longest(cx.view).map(|it| Problem::DrainBlocked(it.into())),
             false => self.waiting_for(cx.view).map(Problem::Waiting),
         };
+        // Every founder first waits for members of an earlier run, so that wait deserves no warning.
+        let is_founding = cx.lifecycle.machine.awaits_former_members();
+        let problem =
+            problem.filter(|it| !(is_founding && *it == Problem::Waiting(Obstacle::UncertainList)));
         self.obstructed = if problem.is_some() { self.obstructed.saturating_add(1) } else { 0 };
         if let Some(problem) = problem.filter(|_| self.obstructed > GRACE_INTERVALS) {
             warn(cx, self.name.as_str(), problem);

@@ -3,6 +3,7 @@
 use std::iter;
 
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::placement::Options;
 use rumormill_core::cluster::{Endpoint, Event, NotReady, Outcome, Requirement, SendError};
 use rumormill_core::{Epoch, SocketPeer};
 
@@ -54,8 +55,7 @@ fn a_reused_epoch_is_noticed_before_the_first_confirmed_message() {
         assert_eq!(node.readiness(), Err(NotReady::EpochReused));
         assert_eq!(node.broadcast(nodes.now, ""), Err(SendError::EpochReused));
         assert_eq!(node.publish(nodes.now, "topic", ""), Err(SendError::EpochReused.into()));
-        let write =
-            node.map_write_confirmed(nodes.now, &Write::put("key", ""), &Requirement::default());
+        let write = node.map_write(nodes.now, &Write::put("key", ""));
         assert!(write.is_err_and(|it| !it.is_transient()));
     }
 }
@@ -105,6 +105,16 @@ fn publications_reveal_a_reused_epoch_too() {
     restart(&mut nodes, 1);
     assert_eq!(count_confirmed(&mut nodes), 0);
     assert_eq!(nodes.all[2].readiness(), Err(NotReady::EpochReused));
+}
+
+#[test]
+fn a_node_with_a_reused_epoch_may_still_drain() {
+    let mut nodes = after_broadcasts(1);
+    restart(&mut nodes, 1);
+    nodes.all[2].set_metadata(nodes.now, "c".into(), [].into(), 0.0).expect("a valid name");
+    nodes.all[2].serve_shards(nodes.now, "rooms", Options::default()).expect("valid options");
+    assert_eq!(send(&mut nodes), Err(SendError::EpochReused));
+    assert_eq!(nodes.all[2].set_shard_weight(nodes.now, "rooms", 0), Ok(()));
 }
 
 #[test]
