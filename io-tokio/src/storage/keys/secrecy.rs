@@ -15,9 +15,10 @@ pub enum NotSecret {
     /// Other users may read or write the file.
     #[error(
         "{path} is not secret: other users of this host have access to it (mode {mode:03o}); run \
-         `chmod {safe:03o} {path}`, or replace the secret if it may have been read. On a read-only mount, set the \
+         `chmod {safe:03o} {argument}`, or replace the secret if it may have been read. On a read-only mount, set the \
          mount's file mode to {read_only:04o}, and its group to the node's group (in Kubernetes: defaultMode and fsGroup)",
         path = path.display(),
+        argument = shell_argument(path),
         read_only = safe & 0o444
     )]
     Exposed {
@@ -28,6 +29,13 @@ pub enum NotSecret {
         /// The permissions that would be safe.
         safe: u32,
     },
+}
+
+/// The path, in quotes if a shell would split or expand it.
+fn shell_argument(path: &Path) -> String {
+    let text = path.to_string_lossy();
+    let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/-_.".contains(c));
+    if is_plain { text.into() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
 /// Checks that other users cannot access a file that contains a secret.
@@ -88,8 +96,9 @@ mod tests {
     fn the_mode_that_is_advised_for_a_mount_is_accepted() {
         for (owner, user, advised) in [(0, 1000, 0o440), (1000, 1000, 0o400), (0, 0, 0o400)] {
             let (mode, safe) = exposure_of(0o644, owner, user).expect("everybody can read it");
-            let error = NotSecret::Exposed { path: "key".into(), mode, safe }.to_string();
+            let error = NotSecret::Exposed { path: "my key".into(), mode, safe }.to_string();
             assert!(error.contains(&format!("mode to 0{advised:o}, and its group")), "{error}");
+            assert!(error.contains("0 'my key'`"), "{error}");
             assert_eq!(exposure_of(advised, owner, user), None);
         }
     }

@@ -308,6 +308,7 @@ impl Settings {
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
         let data_dir = flags.data_dir.clone().or(file.data_dir);
         errors.note(data_dir.as_deref().map_or(Ok(()), check_data_dir));
+        errors.note(check_adoption(&config, data_dir.as_deref()));
         let handlers = handlers::read(&file.handler, directory, config.overlay.is_some(), errors);
         let keys = keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()));
         let has_no_key = matches!(keys, Ok(None));
@@ -436,7 +437,6 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
     errors.note(Label::new(&config.label).map_err(Into::into));
     config.adopt_data_from = flags.adopt_data_from.clone().or(file.adopt_data_from.clone());
-    errors.note(check_adoption(&config));
     config
 }
 
@@ -459,8 +459,11 @@ fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) -> Result<()> {
     Ok(())
 }
 
-/// Only another label keeps a cluster apart from the one whose data it adopts.
-fn check_adoption(config: &Config) -> Result<()> {
+/// Checks that there is a directory to adopt, and another label that keeps the two clusters apart.
+fn check_adoption(config: &Config, data_dir: Option<&Path>) -> Result<()> {
+    if config.adopt_data_from.is_some() && data_dir.is_none() {
+        bail!("--adopt-data-from needs the copied directory; give it with --data-dir");
+    }
     if config.adopt_data_from.as_ref() == Some(&config.label) {
         bail!("--adopt-data-from names this node's own cluster; give the node another --label");
     }

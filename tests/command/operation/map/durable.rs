@@ -63,6 +63,7 @@ fn a_data_directory_is_adopted_under_another_label() {
     let refusal = |flag| nodes.ask(&["run", "--data-dir", &directory, flag], "");
     assert!(refusal("--label=staging").error().contains("--adopt-data-from"));
     assert!(refusal(source).error().contains("another --label"));
+    assert!(nodes.ask(&["run", "--label=staging", source], "").error().contains("--data-dir"));
     let _clone = nodes.node(&["--data-dir", &directory, "--label=staging", source]);
     assert_eq!(nodes.ask(&["kv", "get", "a"], "").out, "1");
 }
