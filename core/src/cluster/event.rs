@@ -469,7 +469,7 @@ pub enum Warning {
     )]
     ForeignData(String),
     /// A node with another address answers at this seed, but this node cannot join through it.
-    #[error("cannot join through {seed} yet: {reason}")]
+    #[error("this node has not joined yet: {reason}")]
     #[non_exhaustive]
     VirtualSeed {
         /// The seed.

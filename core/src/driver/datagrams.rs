@@ -113,14 +113,18 @@ impl Datagrams {
 
     /// Asks the node at a seed's address for the address that it advertises.
     ///
-    /// If the seed is known to be virtual, the lookup leaves from a new port. A repeated lookup uses
-    /// the node's own port, since a firewall may block other ports.
+    /// A balancer sends all datagrams from one port to the same backend, so a virtual seed is looked
+    /// up from a new port. An unanswered lookup is repeated from both a new port and the node's own:
+    /// the seed may be a balancer with a dead backend, or a firewall may block other ports.
     pub(crate) fn look_up(&mut self, seed: SocketPeer, is_virtual: bool) {
-        let is_new = self.sessions.begin_lookup(seed);
-        let position = self.outbound.queue.end();
-        self.outbound.push_lookup(&self.sessions, seed);
-        if is_virtual && is_new {
+        let is_repeated = !self.sessions.begin_lookup(seed);
+        if is_virtual || is_repeated {
+            let position = self.outbound.queue.end();
+            self.outbound.push_lookup(&self.sessions, seed);
             self.outbound.queue.prefer_new_port(position);
+        }
+        if !is_virtual || is_repeated {
+            self.outbound.push_lookup(&self.sessions, seed);
         }
     }
 
@@ -417,6 +421,7 @@ impl Datagrams {
                 }
                 self.lookup_answer = Some((seed, node));
             }
+            LookupReply::Duplicate => {}
             LookupReply::Mismatch(mismatch) => {
                 self.mismatches.report(now, seed.address(), mismatch)
             }

@@ -180,7 +180,7 @@ impl Tcp {
     /// Queues a single datagram.
     pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
         if transmit.prefers_new_port {
-            self.dialler.disconnect(transmit.destination);
+            self.dialler.rebalance(transmit.destination);
         }
         self.send(transmit.destination, transmit.contents, transmit.is_paced)
     }

@@ -191,6 +191,19 @@ fn two_misled_nodes_wait_and_find_the_running_cluster_despite_connection_trackin
 }
 
 #[test]
+fn a_flow_to_a_dead_backend_keeps_no_node_out() {
+    for mut network in Network::both(|_| 9) {
+        network.add(ipv4, &[], Config::default());
+        network.add_balanced(1);
+        network.pass(secs(10));
+        assert_eq!(network.warnings(1), [Warning::SilentSeed(BALANCER)]);
+        network.pick = |_| 0;
+        network.pass(secs(7));
+        network.assert_whole();
+    }
+}
+
+#[test]
 fn two_clusters_behind_one_balancer_merge() {
     for mut network in Network::both(|from| from ^ 1) {
         network.add_balanced(4);

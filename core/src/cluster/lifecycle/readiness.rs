@@ -103,13 +103,13 @@ pub enum NotReady {
     EpochReused,
     /// This seed is a virtual address, at which only the node itself has answered.
     #[error(
-        "the seed {0} leads back to this node; start a second node, or start this one without seeds to found a cluster alone"
+        "the seed {0} leads back to this node; if no cluster runs yet, start a second node, or start this one without seeds"
     )]
     SeedLeadsBack(SocketAddr),
     /// A node answers at the address of a seed, but has not answered at this address, which it
     /// advertises.
     #[error(
-        "a seed advertises {0}, and has not answered there; check that address, and that this node can use its family, IPv4 or IPv6"
+        "the node behind a seed advertises {0}, and has not answered at that address; check its route, and that this node can use its family, IPv4 or IPv6"
     )]
     SeedElsewhere(SocketAddr),
 }

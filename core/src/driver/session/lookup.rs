@@ -16,6 +16,7 @@
 //! not authenticated, so it needs a handshake like any other address.
 
 use alloc::collections::BTreeMap;
+use core::mem;
 
 use super::crypto::{Crypto as _, Message};
 use super::envelope::{Arrival, Envelope};
@@ -25,21 +26,30 @@ use super::{HandshakeDatagram, Sessions};
 use crate::SocketPeer;
 use crate::driver::Mismatch;
 
-/// The token of each seed's unanswered lookup.
-pub(super) type Lookups = BTreeMap<SocketPeer, Token>;
+/// The latest lookup of each seed.
+pub(super) type Lookups = BTreeMap<SocketPeer, Lookup>;
+
+#[derive(Debug)]
+pub(super) struct Lookup {
+    token: Token,
+    is_answered: bool,
+}
 
 pub(in crate::driver) enum LookupReply {
     /// The node with this advertised address has answered. It may be this node itself.
     Node(SocketPeer),
     Mismatch(Mismatch),
+    /// Another copy of the lookup was answered before.
+    Duplicate,
 }
 
 impl Sessions {
     /// Begins a lookup, unless the previous one is unanswered. Returns whether the lookup is new.
     pub(in crate::driver) fn begin_lookup(&mut self, seed: SocketPeer) -> bool {
-        let is_new = !self.lookups.contains_key(&seed);
+        let is_new = self.lookups.get(&seed).is_none_or(|it| it.is_answered);
         if is_new {
-            self.lookups.insert(seed, self.handshake.issue_token());
+            let token = self.handshake.issue_token();
+            self.lookups.insert(seed, Lookup { token, is_answered: false });
         }
         is_new
     }
@@ -49,7 +59,8 @@ impl Sessions {
         &self,
         seed: SocketPeer,
     ) -> Option<(Envelope, HandshakeDatagram)> {
-        let hello = self.handshake.hello(*self.lookups.get(&seed)?);
+        let lookup = self.lookups.get(&seed).filter(|it| !it.is_answered)?;
+        let hello = self.handshake.hello(lookup.token);
         let envelope = Envelope { sender: self.translation.address, is_mutual: true };
         Some((envelope.padded(), format::encode(&hello)))
     }
@@ -64,21 +75,18 @@ impl Sessions {
         datagram: &[u8],
         arrival: &Arrival,
     ) -> Option<(SocketPeer, LookupReply)> {
-        if self.lookups.is_empty() {
-            return None;
-        }
-        match Kind::of(datagram).ok()? {
+        let (seed, reply) = match Kind::of(datagram).ok()? {
             Kind::Hello | Kind::Challenge | Kind::Reject => {
-                self.on_lookup_packet(datagram, arrival)
+                self.read_lookup_packet(datagram, arrival)?
             }
             Kind::Hint => match hint::decode(datagram, self.handshake.crypto.active_key()).ok()? {
-                (token, Hint::Mismatch(it)) => {
-                    Some((self.seed_of(token)?, LookupReply::Mismatch(it)))
-                }
-                (_, Hint::Source(_)) => None,
+                (token, Hint::Mismatch(it)) => (self.seed_of(token)?, LookupReply::Mismatch(it)),
+                (_, Hint::Source(_)) => return None,
             },
-            _ => None,
-        }
+            _ => return None,
+        };
+        let was_answered = mem::replace(&mut self.lookups.get_mut(&seed)?.is_answered, true);
+        Some((seed, if was_answered { LookupReply::Duplicate } else { reply }))
     }
 
     /// Ends the handshake with `peer` if its Hello is unanswered. Returns the number of dropped frames.
@@ -91,8 +99,8 @@ impl Sessions {
         self.backlog.take(peer, usize::MAX).len()
     }
 
-    fn on_lookup_packet(
-        &mut self,
+    fn read_lookup_packet(
+        &self,
         datagram: &[u8],
         arrival: &Arrival,
     ) -> Option<(SocketPeer, LookupReply)> {
@@ -104,13 +112,12 @@ impl Sessions {
             let mismatch = self.handshake.extensions.lasting_mismatch(theirs)?;
             return Some((seed, LookupReply::Mismatch(mismatch)));
         }
-        self.lookups.remove(&seed);
         let advertised = arrival.envelope.and_then(|it| it.sender).map(SocketPeer::contact);
         let node = advertised.filter(|it| !it.is_nowhere()).unwrap_or(seed);
         Some((seed, LookupReply::Node(node)))
     }
 
     fn seed_of(&self, token: Token) -> Option<SocketPeer> {
-        self.lookups.iter().find(|(_, it)| **it == token).map(|(seed, _)| *seed)
+        self.lookups.iter().find(|(_, it)| it.token == token).map(|(seed, _)| *seed)
     }
 }

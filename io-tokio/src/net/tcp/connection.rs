@@ -62,12 +62,12 @@ impl<'a> Connection<'a> {
     }
 
     /// Runs an outgoing connection until the peer closes it. Datagrams are sent without waiting for
-    /// the peer's preface. When the preface arrives, `on_answer` is called. It returns a guard,
-    /// which is dropped when the connection ends.
+    /// the peer's preface. When the preface arrives, `on_answer` gets the peer's address. It
+    /// returns a guard, which is dropped when the connection ends.
     pub(super) async fn run_dialled<T>(
         &self,
         Secured { mut stream, revoked }: Secured,
-        on_answer: impl FnOnce() -> T,
+        on_answer: impl FnOnce(SocketAddr) -> T,
     ) -> io::Result<()> {
         // Forget the bytes received during the TLS handshake, so that they do not count as the
         // peer's answer to our preface.
@@ -76,7 +76,7 @@ impl<'a> Connection<'a> {
         let (mut reader, writer) = split(stream);
         let receiving = async {
             let peer = read_preface(&mut reader, Role::Listener).await?;
-            let _open = on_answer();
+            let _open = on_answer(peer);
             self.receive(reader, peer).await
         };
         tokio::select! {

@@ -47,6 +47,8 @@ struct Slot {
 struct Link {
     outbox: Outbox,
     is_connected: AtomicBool,
+    /// Whether the node that last answered advertises another address than the dialled one.
+    is_virtual: AtomicBool,
 }
 
 impl Dialler {
@@ -64,11 +66,13 @@ impl Dialler {
         &slot.link.outbox
     }
 
-    /// Closes the connection to an address once its queue is empty. The next datagram opens a new one.
-    pub(super) fn disconnect(&mut self, to: SocketAddr) {
+    /// Closes the connection to `to` if that is a virtual address. The next datagram then opens a new
+    /// connection, which a load balancer can lead to another node.
+    pub(super) fn rebalance(&mut self, to: SocketAddr) {
         while self.tasks.try_join_next().is_some() {}
-        if let Some(slot) = self.slots.remove(&to) {
+        if let Some(slot) = self.slots.get(&to).filter(|it| it.link.is_virtual.load(Relaxed)) {
             slot.link.outbox.close();
+            self.slots.remove(&to);
         }
     }
 
@@ -140,7 +144,7 @@ impl Link {
             .await
             .map_err(timed_out)??;
         let result = tokio::select! {
-            result = self.serve(context, stream) => result,
+            result = self.serve(context, to, stream) => result,
             never = expect_incoming(context, to, || self.is_connected.load(Relaxed)) => match never {},
         };
         if result.as_ref().is_err_and(|it| it.kind() == ErrorKind::TimedOut) {
@@ -149,13 +153,14 @@ impl Link {
         result
     }
 
-    async fn serve(&self, context: &Context, stream: TcpStream) -> io::Result<()> {
+    async fn serve(&self, context: &Context, to: SocketAddr, stream: TcpStream) -> io::Result<()> {
         let progress = Arc::default();
         let stream = sockets::prepare(context, stream, &progress)?;
         let stream = timeout(context.handshake_timeout(), context.security.connect(stream))
             .await
             .map_err(timed_out)??;
-        let on_answer = || {
+        let on_answer = |advertised: SocketAddr| {
+            self.is_virtual.store(advertised != to, Relaxed);
             self.is_connected.store(true, Relaxed);
             context.monitor.open_outgoing()
         };

@@ -311,7 +311,7 @@ async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
             }
         };
         tokio::select! {
-            result = connection.run_dialled(dialled, || ()) => seconds(result),
+            result = connection.run_dialled(dialled, drop) => seconds(result),
             never = sending => never,
         }
     };
@@ -362,7 +362,7 @@ async fn only_the_first_answer_over_tls_may_take_as_long_as_a_handshake()
         // The bytes of a handshake.
         progress.record();
         let connection = Connection::new(&tcp.context, &outbox, &progress);
-        let result = connection.run_dialled(near, || ()).await;
+        let result = connection.run_dialled(near, drop).await;
         assert_eq!(result.map_err(|it| it.kind()), Err(ErrorKind::TimedOut));
         assert_eq!(start.elapsed().as_secs(), seconds);
     }
