@@ -17,6 +17,7 @@
 
 use alloc::collections::BTreeMap;
 use core::mem;
+use core::net::SocketAddr;
 
 use super::crypto::{Crypto as _, Message};
 use super::envelope::{Arrival, Envelope};
@@ -120,4 +121,12 @@ impl Sessions {
     fn seed_of(&self, token: Token) -> Option<SocketPeer> {
         self.lookups.iter().find(|(_, it)| it.token == token).map(|(seed, _)| *seed)
     }
+}
+
+/// The length of the envelope, if the datagram is a Hello. A lookup is the first datagram that a
+/// seed receives, so a driver that knows no envelopes skips this one, and answers the source.
+pub(super) fn envelope_of_hello(source: SocketAddr, datagram: &[u8]) -> Option<usize> {
+    let (_, length) = Arrival::read(source, datagram).ok()?;
+    let is_hello = matches!(Kind::of(&datagram[length..]), Ok(Kind::Hello));
+    is_hello.then_some(length)
 }

@@ -8,7 +8,7 @@ use super::envelope::Arrival;
 use super::format::{self, HEADER, Kind, PREFIX, TAG};
 use super::hint::{self, Hint};
 use super::noise::Step;
-use super::{HandshakeDatagram, OpenError, Opened, Sessions};
+use super::{HandshakeDatagram, OpenError, Opened, Sessions, lookup};
 use crate::SocketPeer;
 use crate::wire::{self, Malformed};
 
@@ -20,7 +20,8 @@ impl Sessions {
     /// # Errors
     /// If it fails authentication, is not addressed to this process, or is a replay.
     pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, OpenError> {
-        self.open_arrived(datagram, &Arrival::direct(source))
+        let start = lookup::envelope_of_hello(source, datagram).unwrap_or(0);
+        self.open_arrived(&mut datagram[start..], &Arrival::direct(source))
     }
 
     /// Like [`open`](Self::open), for a datagram whose *envelope* has been parsed into `arrival`
