@@ -219,7 +219,8 @@ async fn hosting_adds_no_retry_to_a_join() -> Result {
     let mut times = Vec::new();
     for builder in [node, host] {
         let begun = Instant::now();
-        join::<6>(&builder(&MemoryNetwork::new(11))).await?;
+        // A fixed seed gives both runs the same start-up jitter.
+        join::<6>(&builder(&MemoryNetwork::new(11)).rng_seed(1)).await?;
         times.push(begun.elapsed());
     }
     assert!(times[1] < times[0] + secs(1) / 4, "{times:?}");

@@ -19,7 +19,7 @@ enum Service {
 
 /// Two nodes on a link of 500 kbit/s. The first keeps the link full with payloads of `length` bytes.
 async fn backlogged(service: Service, length: usize) -> Result<[Cluster; 2], Error> {
-    let network = MemoryNetwork::new(1);
+    let network = MemoryNetwork::new(2);
     let busy = Cluster::builder().network(&network).join().await?;
     let join = || Cluster::builder().network(&network).seed(busy.address()).join();
     let slow = join().await?;

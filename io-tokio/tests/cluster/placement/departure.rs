@@ -144,7 +144,7 @@ async fn without_relays(network: &MemoryNetwork, seed: &Cluster) -> Result<Clust
 #[tokio::test(start_paused = true)]
 async fn leaving_goes_on_while_shards_or_bytes_move() -> Result {
     for (shards, app, link) in [
-        (1024, App::new(8000, millis(0)), Link::default().delay(millis(20)).loss(0.01)),
+        (2048, App::new(8000, millis(0)), Link::default().delay(millis(20)).loss(0.01)),
         (4096, App::new(0, millis(100)), Link::default()),
         (4, App::new(1_000_000, millis(0)), Link::default().rate(200_000).queue(millis(500))),
     ] {
