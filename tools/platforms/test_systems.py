@@ -20,7 +20,8 @@ from typing import Any
 
 from programs import COMMAND, PATIENCE, Program, TestWithFolder
 
-FOREIGN = [*sys.argv[1:-1], str(Path(sys.argv[-1]).resolve())]
+EMULATOR = sys.argv[1:-1]
+FOREIGN = [*EMULATOR, str(Path(sys.argv[-1]).resolve())]
 NATIVE = [str(COMMAND)]
 TOKEN = secrets.token_hex()
 CONFIRMED = "all&within_ms=60000"
@@ -67,7 +68,9 @@ class Systems(TestWithFolder):
         Program(self, COMMAND, "keygen", "group.key").succeeds()
 
     def test_the_demo_passes(self) -> None:
-        Program(self, *FOREIGN, "demo").succeeds()
+        # Wine passes the calls on sockets through one server process, which 32 nodes can overload.
+        flags = ["--nodes=8"] if EMULATOR else []
+        Program(self, *FOREIGN, "demo", *flags).succeeds()
 
     def test_the_checker_finishes_within_its_default_limits(self) -> None:
         output = Program(self, *FOREIGN, "check", "push-3").succeeds()
