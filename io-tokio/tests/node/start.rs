@@ -59,8 +59,8 @@ async fn a_node_that_listens_on_all_addresses_must_advertise_one() {
 }
 
 /// The node's answers come from the address that its host prefers.
-#[cfg(target_os = "linux")]
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs the address 127.0.0.2")]
 async fn a_node_on_all_addresses_is_reached_by_each_of_them() {
     let free = std::net::UdpSocket::bind("0.0.0.0:0").and_then(|socket| socket.local_addr());
     let bind = free.expect("a free port");
