@@ -47,7 +47,9 @@ fn the_page_is_well_formed_complete_and_needs_nothing_else() {
     assert_self_contained(&document, &page);
     assert_references_resolve(&document);
     assert_names_everything(&words(&document), &finished.json());
-    assert!(words(&document).contains(&arguments[3..].join(" ")), "the command that prints it");
+    // The page quotes a path that has a space.
+    let unquoted = words(&document).replace('\'', "");
+    assert!(unquoted.contains(&arguments[3..].join(" ")), "the command that prints it");
 }
 
 /// Asserts that the page loads no external resource.
