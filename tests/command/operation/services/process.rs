@@ -212,8 +212,7 @@ fn both_sides_report_a_clock_that_is_a_day_ahead() {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
-#[ignore = "needs root; `.ci/full slow` runs it"]
+#[ignore = "needs Linux and root; `.ci/full slow` runs it"]
 fn the_first_process_of_a_container_reaps_orphans_and_leaves_exit_codes_to_their_handlers() {
     let nodes = Nodes::of("orphans");
     let handlers = r#"
