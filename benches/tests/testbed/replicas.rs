@@ -95,8 +95,10 @@ fn the_last_complete_replica_stays_for_a_member_that_is_unaware_of_its_lag() {
     testbed.run_for(SECOND);
     assert!(!testbed.endpoint(SLOW).map_status().lagging);
     drain(&mut testbed, 2);
+    // Later writes do not make up for the missing ones.
+    testbed.write(SLOW, (100..220).map(|key| Write::put(key.to_string(), "")));
     assert!(testbed.run_until(200 * SECOND, |it| !it.is_running(2)));
-    assert_eq!(keys(&testbed, SLOW), 100);
+    assert_eq!(keys(&testbed, SLOW), 220);
 }
 
 #[test]

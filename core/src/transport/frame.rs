@@ -106,7 +106,7 @@ pub(crate) enum Extension {
     /// Answers an `Inquiry`: the sender knows this seed.
     Vouch { seed: SocketPeer },
     /// Announces the sender's writes to the map, and asks for a `MapReport`. A poll is a *survey* if
-    /// its sender is leaving.
+    /// its sender is leaving. A survey may also ask about the writes of another node.
     MapPoll { watermark: Watermark, is_survey: bool },
     /// Answers a `MapPoll`.
     MapReport { report: MapReport, is_survey: bool },
@@ -115,10 +115,10 @@ pub(crate) enum Extension {
 /// What a member reports about its replica of the map.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) struct MapReport {
-    /// The member has the first `have` writes of the polling node.
+    /// The writer that the poll was about.
+    pub(crate) writer: u128,
+    /// The member has the first `have` writes of that writer.
     pub(crate) have: u64,
-    /// The number of all other writes that the member has seen.
-    pub(crate) others: u64,
     pub(crate) replica: ReplicaState,
 }
 

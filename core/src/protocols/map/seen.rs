@@ -99,11 +99,6 @@ impl Seen {
         self.next(Dot { writer, counter: 0 })
     }
 
-    /// The number of dots apart from the [prefix](Self::prefix) of this writer.
-    pub(crate) fn beyond_prefix(&self, writer: u128) -> u64 {
-        self.dots.wrapping_sub(self.prefix(writer))
-    }
-
     /// The set's intervals, in order.
     pub fn intervals(&self) -> impl Iterator<Item = &Interval> {
         self.intervals.iter()

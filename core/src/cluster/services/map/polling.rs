@@ -55,7 +55,7 @@ impl Polling {
 
     pub(super) fn on_write(&mut self, view: &NodeView, size: u64) {
         self.volume += size;
-        if self.next_round.is_none() && self.is_busy(view) {
+        if self.next_round.is_none() && is_busy(view, self.volume) {
             self.next_round = Some(view.now + view.config.gossip_interval);
         }
     }
@@ -89,7 +89,7 @@ impl Polling {
         let view = cx.view;
         let written = next.counter;
         self.members.retain(|id, _| view.get(*id).is_some());
-        if self.is_busy(view) {
+        if is_busy(view, self.volume) {
             self.volume = 0;
             view.neighbors().for_each(|member| self.include(view, member, written));
         }
@@ -142,8 +142,9 @@ impl Polling {
         }
         self.members.values().map(|it| it.acknowledged).max().unwrap_or_default()
     }
+}
 
-    fn is_busy(&self, view: &NodeView) -> bool {
-        self.volume >= u64::from(view.config.limits.batch / BUSY).max(1)
-    }
+/// Whether writes of this many bytes make their writer busy.
+pub(super) fn is_busy(view: &NodeView, volume: u64) -> bool {
+    volume >= u64::from(view.config.limits.batch / BUSY).max(1)
 }

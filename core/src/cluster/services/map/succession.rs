@@ -12,23 +12,24 @@
 //! rely on the other.
 //!
 //! A replica may not know of its lag, since polls can be lost, and a writer can crash. So a replica
-//! also counts as catching up until it has seen as many writes as the leaving node had.
+//! also counts as catching up until it has those writes of each busy writer that the leaving node had.
 //!
 //! Only a busy writer leaves a replica behind. After such writes, a silent member counts as catching
 //! up until it answers or is declared failed. At other times, the node waits for it only briefly.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Machine;
 use super::pacing::answers_polls;
+use super::writers::BusyWriters;
 use crate::SocketPeer;
 use crate::cluster::Capability;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::unstable::Watermark;
-use crate::transport::frame::{Extension, Frame, MapReport, ReplicaState};
+use crate::transport::frame::{Extension, Frame, ReplicaState};
 
 /// The maximum number of members that are asked in one round.
 const ASKED: usize = 32;
@@ -56,8 +57,10 @@ struct Survey {
     /// The live members, each with its latest answer.
     replicas: BTreeMap<SocketPeer, Option<ReplicaState>>,
     rounds: usize,
-    /// The number of other nodes' writes that this node had seen when the survey began.
-    others: u64,
+    /// The number of each busy writer's writes that this node had when the survey began.
+    needed: BTreeMap<u128, u64>,
+    /// The pairs of a member and a writer, such that the member has the needed writes.
+    covered: BTreeSet<(SocketPeer, u128)>,
     follows_busy_writer: bool,
     next_round: Duration,
     /// When the survey began, or a member last fetched from this node.
@@ -93,7 +96,7 @@ impl Survey {
 }
 
 impl Succession {
-    pub(super) fn begin(&mut self, view: &NodeView, map: &Machine) {
+    pub(super) fn begin(&mut self, view: &NodeView, map: &Machine, writers: &BusyWriters) {
         // A replica of an earlier release cannot be asked, but no writer skips it either.
         let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
         // A lagging replica counts, too, since replicas can lag behind different writers.
@@ -104,7 +107,8 @@ impl Succession {
             self.survey = Some(Survey {
                 replicas,
                 rounds: 0,
-                others: map.replica().seen().beyond_prefix(map.next_dot().writer),
+                needed: writers.ids().map(|it| (it, map.replica().seen().prefix(it))).collect(),
+                covered: BTreeSet::new(),
                 follows_busy_writer: self.busy_at.is_some_and(|at| view.now < at + LONGEST),
                 next_round: view.now,
                 progressed_at: view.now,
@@ -134,11 +138,12 @@ impl Succession {
             return;
         };
         let next = map.next_dot();
-        let watermark = Watermark { writer: next.writer, due: 0, written: next.counter };
-        cx.send(
-            &survey.asked(),
-            Frame::Extension(Extension::MapPoll { watermark, is_survey: true }),
-        );
+        let asked = survey.asked();
+        // The poll about this node's own writes goes last, since its report decides.
+        for (&writer, &written) in survey.needed.iter().chain([(&next.writer, &next.counter)]) {
+            let watermark = Watermark { writer, due: 0, written };
+            cx.send(&asked, Frame::Extension(Extension::MapPoll { watermark, is_survey: true }));
+        }
         survey.rounds += 1;
         survey.next_round = cx.now + cx.view.config.gossip_interval / 2;
     }
@@ -152,11 +157,27 @@ impl Succession {
         }
     }
 
+    /// Notes that a member has the first `have` writes of another node.
+    pub(super) fn on_progress(&mut self, from: SocketPeer, writer: u128, have: u64) {
+        if let Some(survey) = &mut self.survey
+            && survey.replicas.contains_key(&from)
+            && survey.needed.get(&writer).is_some_and(|needed| have >= *needed)
+        {
+            survey.covered.insert((from, writer));
+        }
+    }
+
     /// `may_be_skipped` tells whether this node, as a busy writer, may have left the member behind.
-    pub(super) fn on_report(&mut self, from: SocketPeer, report: MapReport, may_be_skipped: bool) {
+    pub(super) fn on_report(
+        &mut self,
+        from: SocketPeer,
+        replica: ReplicaState,
+        may_be_skipped: bool,
+    ) {
         let Some(survey) = &mut self.survey else { return };
-        let is_behind = may_be_skipped || report.others < survey.others;
-        let replica = match report.replica {
+        let has_needed = survey.needed.keys().all(|it| survey.covered.contains(&(from, *it)));
+        let is_behind = may_be_skipped || !has_needed;
+        let replica = match replica {
             ReplicaState::Complete if is_behind => ReplicaState::CatchingUp,
             reported => reported,
         };
