@@ -229,7 +229,8 @@ fn a_backend_with_another_setting_is_reported() {
 
 #[test]
 fn a_node_joins_members_of_the_other_address_family() {
-    let families: [[fn(usize) -> SocketAddr; 2]; 2] = [[ipv4, ipv6], [ipv6, ipv4]];
+    type Family = fn(usize) -> SocketAddr;
+    let families: [[Family; 2]; 2] = [[ipv4, ipv6], [ipv6, ipv4]];
     for [theirs, ours] in families {
         for mut network in Network::both(|_| 0) {
             (0..3).for_each(|_| network.add(theirs, &[theirs(0)], Config::default()));
