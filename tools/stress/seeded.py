@@ -124,7 +124,7 @@ BUGS = {
         "protocols/lifecycle/leaving.rs", "self.flush.is_offered", "false"
     ),
     "unread-nodes-block-their-source": Bug(
-        "protocols/streams.rs",
+        "protocols/streams/flow_control.rs",
         "self.accepts && *quiet < self.settings.patience",
         "true",
         search="--seed=4077",

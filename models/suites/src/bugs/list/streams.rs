@@ -11,6 +11,7 @@ const SKIPPING: &str = "protocols/streams/skipping.rs";
 const REPORTING: &str = "protocols/streams/reporting.rs";
 const DELIVERING: &str = "protocols/streams/delivering.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
+const FLOW_CONTROL: &str = "protocols/streams/flow_control.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {
@@ -60,7 +61,7 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "asks_for_patience_for_ever",
         thought: "the parent removes a child that makes no progress",
-        file: STREAMS,
+        file: FLOW_CONTROL,
         right: "let expects_capacity = self.accepts && *quiet < self.settings.patience;",
         wrong: "let expects_capacity = *quiet <= self.settings.patience;",
     },
