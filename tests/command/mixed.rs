@@ -258,8 +258,16 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
             let lacking =
                 members.lines().filter_map(|it| it.split_once("lacks ")?.1.split_once(')'));
             let is_later = |it| {
-                ["forwarding", "hosting", "multiplexing", "overtaking", "relaying", "watermarks"]
-                    .contains(&it)
+                [
+                    "forwarding",
+                    "hosting",
+                    "moving",
+                    "multiplexing",
+                    "overtaking",
+                    "relaying",
+                    "watermarks",
+                ]
+                .contains(&it)
             };
             assert!(lacking.flat_map(|it| it.0.split(", ")).all(is_later), "{members}");
         }

@@ -14,3 +14,4 @@ mod paths;
 mod replicas;
 mod services;
 mod steady;
+mod trees;

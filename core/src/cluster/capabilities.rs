@@ -71,11 +71,14 @@ pub enum Capability {
     /// reads as stale. Writers wait for members without this capability. The member also answers several
     /// anti-entropy queries at once.
     Watermarks,
+    /// The member moves to the parent that the origin of a busy broadcast stream assigns to it. Members
+    /// without this capability keep their parents, whatever the zones of these parents are.
+    Moving,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -87,6 +90,7 @@ impl Capability {
         Self::Forwarding,
         Self::Overtaking,
         Self::Watermarks,
+        Self::Moving,
     ];
 
     fn bit(self) -> u64 {
@@ -108,6 +112,7 @@ impl fmt::Display for Capability {
             Self::Forwarding => "forwarding",
             Self::Overtaking => "overtaking",
             Self::Watermarks => "watermarks",
+            Self::Moving => "moving",
         })
     }
 }

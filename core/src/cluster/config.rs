@@ -85,9 +85,9 @@ pub struct Config {
     /// The availability zone, rack or site of this node: up to 63 letters, digits, `-`, `_` and
     /// `.`. Default: none.
     ///
-    /// Topics and the map send only one copy of their bulk traffic into each other zone. Nodes
-    /// without a zone count as one zone. Zones are announced on the member list, so an overlay has
-    /// none. The zone always fits there if name, tags and zone together take at most 160 bytes.
+    /// Broadcasts, topics and the map send only one copy of their bulk traffic into each other zone.
+    /// Nodes without a zone count as one zone. Zones are announced on the member list, so an overlay
+    /// has none. The zone always fits there if name, tags and zone together take at most 160 bytes.
     pub zone: String,
     /// What this node contributes to the cluster's [`Aggregate`](super::Aggregate). Default: 0.
     pub value: f64,

@@ -168,8 +168,9 @@ impl<T> Route<T> {
         Vec::from_iter(far.chain(near)).into_iter()
     }
 
-    /// Makes the recipients with the best ranks the relays.
-    pub fn promote(&mut self, fanout: usize, rank: impl Fn(&T) -> Rank) {
+    /// Makes the recipients with the best ranks the relays. As with [`Rank`], a lower rank is
+    /// better, and the default is the best.
+    pub fn promote<R: Copy + Ord + Default>(&mut self, fanout: usize, rank: impl Fn(&T) -> R) {
         // Earlier zones relay to later ones.
         self.remote.sort_by_cached_key(|zone| zone.iter().map(&rank).min());
         let dependents = self.dependents(fanout);
@@ -234,7 +235,11 @@ impl<T: Copy> Route<T> {
 
 /// Reorders the recipients of one zone, so that better ranks have more dependents. A relay keeps its
 /// place unless a better one is available, since each new hop begins with a slow start.
-fn promote_within<T>(zone: &mut [T], dependents: &[usize], rank: impl Fn(&T) -> Rank) {
+fn promote_within<T, R: Copy + Ord + Default>(
+    zone: &mut [T],
+    dependents: &[usize],
+    rank: impl Fn(&T) -> R,
+) {
     let mut ranks = Vec::from_iter(zone.iter().map(rank));
     let mut places = Vec::from_iter(0..zone.len());
     places.sort_by_key(|place| Reverse(dependents[*place]));
@@ -242,7 +247,7 @@ fn promote_within<T>(zone: &mut [T], dependents: &[usize], rank: impl Fn(&T) -> 
         // Among equal places, replace the worst relay first, since better ones may be scarce.
         level.sort_by_key(|place| Reverse(ranks[*place]));
         for &mut place in level {
-            if ranks[place] == Rank::default() {
+            if ranks[place] == R::default() {
                 break;
             }
             let lower = places.iter().rev().take_while(|it| dependents[**it] < dependents[place]);

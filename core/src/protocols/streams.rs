@@ -68,6 +68,8 @@
 //!   the node's *view*, its set of neighbours, contains all members. The origin keeps each segment
 //!   until every member has it, has failed or has stopped reading. A child that was removed then
 //!   subscribes at the origin, and misses nothing.
+//! - **Busy streams.** The origin of a busy stream assigns new parents to complete nodes, so that
+//!   they share the load and few copies cross zones. `streams/assignment.rs` has these rules.
 //! - **Degraded members.** The complete node leaves a parent through which it lags, and its origin
 //!   can skip a lagging minority. `streams/moving.rs` and `streams/skipping.rs` have these rules.
 //! - **Late joiners.** When a node first learns of a stream, its early segments may already be
@@ -99,6 +101,7 @@ use crate::protocols::streams::table::{Table, Usage};
 use crate::rumor::PayloadTooLong;
 use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Peers, Protocol};
 
+mod assignment;
 mod catching_up;
 mod delivering;
 mod flow_control;
@@ -563,6 +566,9 @@ impl<P: Peer> Protocol<P> for Streams<P> {
                 true => self.on_report(context, from, status.next, true),
                 false => self.on_poll(context, from, status),
             };
+        }
+        if let Some(parent) = message.assigned_parent().filter(|_| self.steadiness.is_some()) {
+            return self.on_assignment(context, from, parent);
         }
         match message {
             Message::Part { origin, number, silence, part } => {

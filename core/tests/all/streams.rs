@@ -1,6 +1,7 @@
 //! Streams: single steps, groups with losses, and the wire format.
 
 mod ageing;
+mod assignment;
 mod group;
 mod groups;
 mod parts;

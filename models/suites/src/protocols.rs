@@ -2,6 +2,7 @@
 //! *suite* is a small model with the properties that must hold in it.
 
 mod adoption;
+mod assignment;
 mod averaging;
 mod broadcast_stack;
 mod cyclon;
@@ -45,6 +46,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Reliable broadcast", streams::suites()),
         ("Transport paths", path::suites()),
         ("Message stability", stability::suites()),
+        ("Assigned parents", assignment::suites()),
         ("Delivery confirmation", reach::suites()),
         ("Neighbour management", neighbors::suites()),
         ("Random walks", random_walk::suites()),

@@ -6,6 +6,7 @@
 //! processed a message. That instance counts a member only after the member's application has
 //! acknowledged the message.
 
+mod activity;
 mod backpressure;
 mod duplicates;
 mod error;
@@ -13,6 +14,7 @@ mod flush;
 mod history;
 mod inbound;
 mod recent;
+mod tree;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -31,6 +33,7 @@ pub use recent::RecentMessage;
 use self::backpressure::Backpressure;
 use self::inbound::Inbound;
 use self::recent::Recent;
+use self::tree::Tree;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
 use crate::cluster::config::TICK;
@@ -73,6 +76,7 @@ pub(crate) struct Broadcast {
     /// Whether a send has found the buffer full since `bottlenecks` was last sampled.
     was_blocked: bool,
     bottlenecks: Bottlenecks,
+    tree: Tree,
     pub(crate) history: History,
     pub(crate) inbound: Inbound,
     pub(crate) backpressure: Backpressure,
@@ -104,6 +108,7 @@ impl Broadcast {
             has_rejected,
             was_blocked: false,
             bottlenecks: Bottlenecks::default(),
+            tree: Tree::new(seed),
             history,
             inbound,
             backpressure,
@@ -445,7 +450,12 @@ impl Broadcast {
 
 impl Service for Broadcast {
     fn deadline(&self, view: &NodeView) -> Option<Duration> {
-        let timers = [self.host.deadline(), self.history.deadline(), self.confirming.deadline()];
+        let timers = [
+            self.host.deadline(),
+            self.history.deadline(),
+            self.confirming.deadline(),
+            self.tree.deadline(),
+        ];
         if self.inbound.is_empty() { timers.into_iter().flatten().min() } else { Some(view.now) }
     }
 
@@ -454,6 +464,7 @@ impl Service for Broadcast {
             self.process(cx, timer);
         }
         self.history.on_timeout(cx);
+        self.tree.on_timeout(cx, self.next);
         if self.confirming.count_departures(cx.now) {
             self.end_missed(cx);
         }
@@ -467,6 +478,10 @@ impl Service for Broadcast {
 
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         self.confirming.on_member(cx.view, id);
+    }
+
+    fn review_members(&mut self, cx: &mut Cx<'_>) {
+        self.tree.review_members(cx.view);
     }
 
     fn review(&mut self, cx: &mut Cx<'_>) {

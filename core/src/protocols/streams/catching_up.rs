@@ -120,6 +120,7 @@ impl<P: Peer> Streams<P> {
         let (begin, first_message) = if is_older { (next, None) } else { (0, Some(0)) };
         let Some(slot) = self.slot_of(context, origin, begin, first_message) else { return };
         self.note_lead(context.neighborhood(), slot, from, head);
+        self.await_parent(context, slot, from, next);
         let Stream { next: mine, supply, .. } = &self.streams[slot];
         if supply.source == Some(from) && next > oldest && oldest > *mine {
             self.skip_evicted(context, slot, Offer { from, oldest });

@@ -53,8 +53,11 @@ impl<P: Peer> Message<P> {
     }
 
     /// Whether the message travels along the stream's distribution tree, between a subscriber and
-    /// the node that supplies it. Digests, polls and reports travel between any two nodes.
+    /// the node that supplies it. Digests, polls, reports and assignments travel between any two
+    /// nodes.
     pub(crate) fn is_of_tree(&self) -> bool {
-        !matches!(self, Self::Heads { .. }) && Status::of(self).is_none()
+        !matches!(self, Self::Heads { .. })
+            && Status::of(self).is_none()
+            && self.assigned_parent().is_none()
     }
 }

@@ -181,6 +181,18 @@ impl<P: Peer> Streams<P> {
         counted().filter(|(_, member)| is_slow(member)).map(|(peer, _)| *peer).collect()
     }
 
+    /// Whether some polled segments are not stable yet.
+    pub(crate) fn awaits_members(&self) -> bool {
+        self.stability.as_ref().is_some_and(Stability::is_waiting)
+    }
+
+    /// The number of polled segments, and the number of segments that a member has reported. `None`
+    /// if the member has not been polled.
+    pub(crate) fn progress_of(&self, member: &P) -> Option<(u64, u64)> {
+        let stability = self.stability.as_ref()?;
+        Some((stability.polled, stability.members.get(member)?.next))
+    }
+
     /// The least `next` with which one of `members` is not [skipped](skipping).
     fn skip_threshold<'a>(&self, members: impl Iterator<Item = &'a P>) -> u64 {
         let Some(it) = self.stability.as_ref().filter(|it| self.skips_lagging() && it.is_waiting())
@@ -293,6 +305,7 @@ impl<P: Peer> Streams<P> {
         next: u64,
         is_reading: bool,
     ) {
+        self.note_copy(next);
         let Some(it) = &mut self.stability else { return };
         let is_waiting = it.is_waiting();
         let Some(member) = it.members.get_mut(&from) else { return };

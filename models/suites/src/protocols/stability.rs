@@ -34,9 +34,9 @@ const KEEPS_PACE: &str = "a lagging minority does not block an origin that skips
 const MAJORITY: &str = "an origin that skips never leaves half of the cluster behind";
 const AGREE: &str = "the survivors of an origin have the same messages";
 
-const ORIGIN: ModelPeer = ModelPeer(0);
+pub(super) const ORIGIN: ModelPeer = ModelPeer(0);
 const FAST: ModelPeer = ModelPeer(1);
-const SLOW: ModelPeer = ModelPeer(2);
+pub(super) const SLOW: ModelPeer = ModelPeer(2);
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![slow_suite(), stopped_suite(), crash_suite(), skipping_suite(), majority_suite()]
@@ -80,22 +80,23 @@ fn majority_suite() -> Suite {
 
 /// The application on each node. On the origin, it tries to broadcast one message in each period.
 #[derive(Clone, Copy)]
-struct Workload {
-    messages: u8,
-    reader: Reader,
+pub(super) struct Workload {
+    pub(super) messages: u8,
+    pub(super) reader: Reader,
 }
 
 /// The application of a slow member. While it is busy, it reports progress, but refuses new messages.
 #[derive(Clone, Copy)]
-enum Reader {
-    Stopped,
+pub(super) enum Reader {
+    /// The reader makes no requests. It reads unless the model stops it at the start.
+    Passive,
     /// The reader is busy for this many periods.
     BusyFor(u8),
     AlwaysBusy,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-struct Known {
+pub(super) struct Known {
     sent: u8,
     periods: u8,
     delivered: u8,
@@ -151,25 +152,32 @@ fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setti
     Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })
 }
 
+pub(super) fn has_missed<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, Workload>) -> bool {
+    at.locals().any(|it| it.application.has_missed)
+}
+
+pub(super) fn have_all<X: Protocol<ModelPeer>>(
+    messages: u8,
+    at: &Snapshot<'_, X, Workload>,
+) -> bool {
+    at.locals().all(|it| it.application.delivered == messages)
+}
+
 fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
         setting(&[&[1, 2], &[], &[0]], Workload { messages: 4, reader: Reader::BusyFor(1) });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
-    let have_all =
-        |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 4);
-    let has_missed =
-        |at: &Snapshot<'_, X, Workload>| at.locals().any(|it| it.application.has_missed);
-    setting.stop = Some(Box::new(move |at| have_all(at) || has_missed(at)));
+    setting.stop = Some(Box::new(|at| have_all(4, at) || has_missed(at)));
     let properties = vec![
-        Claim::new(NO_MISS, PropertyKind::Always, move |at| !has_missed(at)),
-        Claim::new(ALL_RECEIVE, PropertyKind::AlmostSurelyIfFair, have_all),
+        Claim::new(NO_MISS, PropertyKind::Always, |at| !has_missed(at)),
+        Claim::new(ALL_RECEIVE, PropertyKind::AlmostSurelyIfFair, |at| have_all(4, at)),
     ];
     Case { setting, properties }
 }
 
 fn stopped<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[], &[]], Workload { messages: 4, reader: Reader::Stopped });
+        setting(&[&[1, 2], &[], &[]], Workload { messages: 4, reader: Reader::Passive });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
     setting.stop = Some(Box::new(is_fast_member_done));
     Case {
@@ -184,7 +192,7 @@ fn stopped<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, reader: Reader::Stopped });
+        setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, reader: Reader::Passive });
     setting.first_requests =
         vec![(ORIGIN, recast(&Request::Broadcast(Bytes::from_static(b"long"))))];
     setting.faults.crash = Fault::AtMost(1);

@@ -11,6 +11,7 @@ const SKIPPING: &str = "protocols/streams/skipping.rs";
 const REPORTING: &str = "protocols/streams/reporting.rs";
 const DELIVERING: &str = "protocols/streams/delivering.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
+const ASSIGNMENT: &str = "protocols/streams/assignment.rs";
 const FLOW_CONTROL: &str = "protocols/streams/flow_control.rs";
 
 pub(super) const BUGS: &[Bug] = &[
@@ -99,5 +100,26 @@ pub(super) const BUGS: &[Bug] = &[
         file: SKIPPING,
         right: "members.get(members.len() / 2)",
         wrong: "members.last()",
+    },
+    Bug {
+        name: "relies_on_the_assignment",
+        thought: "the origin assigns no parent that fails",
+        file: CATCHING_UP,
+        right: "self.note_lead(context.neighborhood(), slot, from, head);",
+        wrong: "if self.streams[slot].supply.source.is_some_and(|it| it != from) { return; }",
+    },
+    Bug {
+        name: "waits_only_for_its_children",
+        thought: "the new parent of a member keeps all that the member lacks",
+        file: STABILITY,
+        right: "it.positions(view.peers().iter(), self.settings.patience)",
+        wrong: "it.positions(own.subscribers.iter().map(|it| &it.peer), self.settings.patience)",
+    },
+    Bug {
+        name: "expects_a_last_acknowledgement",
+        thought: "a child acknowledges all segments before it moves",
+        file: ASSIGNMENT,
+        right: "self.streams[OWN].copied = next;",
+        wrong: "",
     },
 ];

@@ -92,7 +92,7 @@ pub(super) struct Flags {
     pub(super) tag: Vec<String>,
     /// The availability zone, rack or site, such as eu-west-1a
     ///
-    /// Bulk traffic of topics and of the map enters each other zone once. The name has at most 63 characters.
+    /// Bulk traffic of broadcasts, topics and the map enters each other zone once. The name has at most 63 characters.
     #[arg(long, value_name = "NAME", help_heading = NODE)]
     pub(super) zone: Option<String>,
     /// This node's input to the cluster-wide mean, minimum and maximum, from -1e12 to 1e12 [default: 0]
