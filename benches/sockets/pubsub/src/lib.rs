@@ -37,8 +37,14 @@ pub trait Group: Sized {
 
     async fn publisher(&self, node: usize, topic: &str) -> Result<Self::Publisher>;
 
-    /// Makes a node count the messages of a topic.
-    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()>;
+    /// Makes a node count the messages of a topic, to which only the node `from` publishes.
+    async fn count(
+        &self,
+        from: usize,
+        node: usize,
+        topic: &str,
+        counter: Arc<Counter>,
+    ) -> Result<()>;
 
     /// Makes a node publish the messages of one topic to another, while [`Laps::record`] says so.
     async fn echo(&self, node: usize, from: &str, to: &str, laps: Arc<Laps>) -> Result<()>;

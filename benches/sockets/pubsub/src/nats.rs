@@ -62,7 +62,13 @@ impl Group for Nats {
         Ok(Sender { client: self.clients[node].clone(), subject: topic.into() })
     }
 
-    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()> {
+    async fn count(
+        &self,
+        _from: usize,
+        node: usize,
+        topic: &str,
+        counter: Arc<Counter>,
+    ) -> Result<()> {
         let mut subscriber = self.clients[node].subscribe(topic.to_owned()).await?;
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {

@@ -50,7 +50,9 @@ impl<P: Publisher> Stream<P> {
         for (index, node) in (0..load.nodes).filter(|node| *node != from).enumerate() {
             let counter = Arc::new(Counter::new(load.size, burst));
             let last = if load.topics == Some(1) { "0" } else { "*" };
-            group.count(node, &format!("{}.{last}", prefix(index)), Arc::clone(&counter)).await?;
+            group
+                .count(from, node, &format!("{}.{last}", prefix(index)), Arc::clone(&counter))
+                .await?;
             subscribers.push(counter);
         }
         for prefix in (0..patterns).map(prefix) {

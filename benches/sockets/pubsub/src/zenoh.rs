@@ -72,7 +72,13 @@ impl<const HAS_TLS: bool> Group for Zenoh<HAS_TLS> {
         Ok(Sender { session: self.0[node].clone(), declared: self.declare(node, topic, false)? })
     }
 
-    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()> {
+    async fn count(
+        &self,
+        _from: usize,
+        node: usize,
+        topic: &str,
+        counter: Arc<Counter>,
+    ) -> Result<()> {
         self.subscribe(node, topic, move |sample| {
             let payload = sample.payload();
             counter.count(payload.slices().find_map(<[u8]>::first), payload.len());

@@ -1,5 +1,6 @@
-//! Topics beside Zenoh and NATS. The README has the method.
+//! Topics and broadcast beside Zenoh and NATS. The README has the method.
 
+mod broadcast;
 mod options;
 mod rumormill;
 
@@ -9,8 +10,13 @@ use sockets::median;
 
 use self::options::{Measurement, Options};
 
-static OURS: &[&Contestant] =
-    &[&rumormill::PLAIN, &rumormill::ENCRYPTED, &rumormill::OVER_TCP, &rumormill::OVER_TLS];
+static OURS: &[&Contestant] = &[
+    &rumormill::PLAIN,
+    &broadcast::BROADCAST,
+    &rumormill::ENCRYPTED,
+    &rumormill::OVER_TCP,
+    &rumormill::OVER_TLS,
+];
 static PEERS: &[&Contestant] = &[
     #[cfg(feature = "zenoh")]
     &pubsub::zenoh::ZENOH,
@@ -32,15 +38,16 @@ fn main() -> Result<()> {
 fn throughput(options: &Options) -> Result<()> {
     let names = names(options);
     print_header(&format!(
-        "load | messages/s: {names} | ours / best | processor µs a message: {names} | p99 in ms: {names} | lost"
+        "load | messages/s: {names} | ours / best | broadcast / ours | processor µs a message: {names} | p99 in ms: {names} | lost"
     ));
     for load in options.grid() {
         let rounds = Rounds::run(options, |it| (it.throughput)(load))?;
         println!(
-            "| {} | {} | {} | {} | {} | {} |",
+            "| {} | {} | {} | {} | {} | {} | {} |",
             describe(load),
             rounds.medians(|it| it.rate, 0),
             rounds.ratio(|it| it.rate, f64::max),
+            rounds.ratio_of(&broadcast::BROADCAST, &[&rumormill::PLAIN], |it| it.rate, f64::max),
             rounds.medians(|it| it.processor_time.as_secs_f64() * 1e6, 2),
             rounds.medians(|it| it.latency.as_secs_f64() * 1e3, 1),
             rounds.totals(|it| it.lost),
@@ -105,11 +112,22 @@ impl<T> Rounds<T> {
         medians.map(|it| format!("{it:.decimals$}")).collect::<Vec<_>>().join(" | ")
     }
 
-    /// The median ratio of our figure to the best peer's. Ratios are taken within a round, so that
-    /// other load on the host affects both sides.
+    /// The median ratio of our figure to the best peer's.
     fn ratio(&self, figure: fn(&T) -> f64, best: fn(f64, f64) -> f64) -> String {
-        let ours = self.0.iter().find(|(name, _)| *name == rumormill::PLAIN.name);
-        let peers = self.0.iter().filter(|(name, _)| PEERS.iter().any(|it| it.name == *name));
+        self.ratio_of(&rumormill::PLAIN, PEERS, figure, best)
+    }
+
+    /// The median ratio of a contestant's figure to the best figure among `peers`. Ratios are taken
+    /// within a round, so that other load on the host affects both sides.
+    fn ratio_of(
+        &self,
+        contestant: &Contestant,
+        peers: &[&Contestant],
+        figure: fn(&T) -> f64,
+        best: fn(f64, f64) -> f64,
+    ) -> String {
+        let ours = self.0.iter().find(|(name, _)| *name == contestant.name);
+        let peers = self.0.iter().filter(|(name, _)| peers.iter().any(|it| it.name == *name));
         let ratio = |(round, ours): (usize, &T)| {
             let peers = peers.clone().map(|(_, results)| figure(&results[round]));
             Some(figure(ours) / peers.reduce(best)?)

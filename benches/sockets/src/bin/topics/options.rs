@@ -46,8 +46,9 @@ pub struct Options {
 impl Options {
     pub fn parse() -> Result<Self> {
         let mut options = Self { contestants: [OURS, PEERS].concat(), ..Self::default() };
-        // Zenoh over TLS runs only if named, because concurrent requests break its link.
-        options.contestants.retain(|it| it.name != "zenoh-tls");
+        // Two contestants run only if named. Concurrent requests break Zenoh's link over TLS, and
+        // broadcast has neither requests nor topics.
+        options.contestants.retain(|it| !["zenoh-tls", "broadcast"].contains(&it.name));
         let mut arguments =
             DEFAULTS.split_whitespace().map(String::from).chain(env::args().skip(1));
         while let Some(flag) = arguments.next() {
@@ -119,7 +120,7 @@ fn is_second(words: [&str; 2], text: &str) -> Result<bool> {
 fn contestant(name: &str) -> Result<&'static Contestant> {
     let contestant = OURS.iter().chain(PEERS).copied().find(|it| it.name == name);
     contestant.context(
-        "expected ours, encrypted, tcp, tls, or with their features zenoh, zenoh-tls or nats",
+        "expected ours, broadcast, encrypted, tcp, tls, or with their features zenoh, zenoh-tls or nats",
     )
 }
 

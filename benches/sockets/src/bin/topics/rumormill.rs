@@ -8,7 +8,7 @@ use pubsub::{Caller, Certificates, Contestant, Counter, Group, Laps, Publisher};
 use rumormill::SocketPeer;
 use rumormill::cluster::tls::{Tls, TlsConfig};
 use rumormill::cluster::topics::Delivery;
-use rumormill::cluster::{Cluster, Transport};
+use rumormill::cluster::{Cluster, ClusterBuilder, Transport};
 use rumormill::node::Key;
 use tokio::task::JoinSet;
 
@@ -44,17 +44,20 @@ impl<const MODE: u8> Group for Rumormill<MODE> {
             }
             _ => Cluster::builder(),
         };
-        let first = builder.clone().join().await?;
-        let joining = (1..count).map(|_| builder.clone().seed(first.address()).join());
-        let others = JoinSet::from_iter(joining).join_all().await;
-        Ok(Self([Ok(first)].into_iter().chain(others).collect::<Result<_, _>>()?))
+        Ok(Self(join(builder, count).await?))
     }
 
     async fn publisher(&self, node: usize, topic: &str) -> Result<Sender> {
         Ok(Sender { node: self.0[node].clone(), topic: topic.into() })
     }
 
-    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()> {
+    async fn count(
+        &self,
+        _from: usize,
+        node: usize,
+        topic: &str,
+        counter: Arc<Counter>,
+    ) -> Result<()> {
         let mut subscription = self.0[node].subscribe(topic).await?;
         tokio::spawn(async move {
             while let Some(delivery) = subscription.next().await {
@@ -88,7 +91,15 @@ impl<const MODE: u8> Group for Rumormill<MODE> {
     }
 }
 
-struct Asker {
+/// Starts a cluster of `count` nodes.
+pub async fn join(builder: ClusterBuilder, count: usize) -> Result<Vec<Cluster>> {
+    let first = builder.clone().join().await?;
+    let joining = (1..count).map(|_| builder.clone().seed(first.address()).join());
+    let others = JoinSet::from_iter(joining).join_all().await;
+    Ok([Ok(first)].into_iter().chain(others).collect::<Result<_, _>>()?)
+}
+
+pub struct Asker {
     node: Cluster,
     to: SocketPeer,
 }
