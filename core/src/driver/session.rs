@@ -269,6 +269,7 @@ impl Sessions {
             self.handshake.tick(|to, packet| send(to, Due::Handshake(&format::encode(packet))))
         {
             self.follow_timeout(to);
+            self.note_silent_backend(to);
             if let Some(budget) = &self.unvalidated {
                 for frame in self.backlog.take(to, budget.allowance()) {
                     send(to, Due::Frame(&frame));

@@ -1,5 +1,5 @@
-//! Seeds at which a node with another address answers: load balancers, and the second address
-//! family of a host.
+//! Seeds at which a node with another address answers: load balancers, and the second address or
+//! address family of a host.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -15,6 +15,9 @@ use crate::support::{config, secs};
 const STEP: Duration = Duration::from_millis(10);
 
 const BALANCER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1)), 7101);
+
+/// The second address of the first node's host.
+const SECOND: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1)), 7101);
 
 fn ipv4(node: usize) -> SocketAddr {
     ([192, 0, 2, node as u8 + 1], 7101).into()
@@ -36,6 +39,9 @@ struct Network {
     flows: BTreeMap<usize, usize>,
     /// A node whose host has no IPv4.
     without_ipv4: Option<usize>,
+    /// A node that reaches the first node only at [`SECOND`], and the source address of the first
+    /// node's datagrams to it.
+    beside_second: Option<(usize, SocketAddr)>,
 }
 
 impl Network {
@@ -48,6 +54,7 @@ impl Network {
             pick,
             flows: BTreeMap::new(),
             without_ipv4: None,
+            beside_second: None,
         })
     }
 
@@ -98,6 +105,12 @@ impl Network {
         let mut source = if to.is_ipv4() { ipv4(from) } else { ipv6(from) };
         if has_new_port {
             source.set_port(50_000);
+        }
+        match self.beside_second {
+            Some((node, _)) if from == node && to == SECOND => return Some((0, source)),
+            Some((node, _)) if from == node && to == ipv4(0) => return None,
+            Some((node, it)) if from == 0 && to == ipv4(node) => return Some((node, it)),
+            _ => {}
         }
         if to == BALANCER {
             let picked = (self.pick)(from);
@@ -224,6 +237,31 @@ fn a_backend_with_another_setting_is_reported() {
         network.pick = |_| 1;
         network.pass(secs(3));
         assert!(matches!(network.nodes[0].readiness(), Err(NotReady::Mismatch(BALANCER, _))));
+    }
+}
+
+#[test]
+fn a_node_that_reaches_its_seed_only_at_a_second_address_joins_through_the_other_members() {
+    for source in [SECOND, ipv4(0)] {
+        for mut network in Network::both(|_| 0) {
+            network.beside_second = Some((3, source));
+            (0..3).for_each(|_| network.add(ipv4, &[ipv4(0)], Config::default()));
+            network.pass(secs(10));
+            network.add(ipv4, &[SECOND], Config::default());
+            network.pass(secs(8));
+            for _ in 0..30 {
+                for node in &network.nodes {
+                    assert_eq!(
+                        node.readiness(),
+                        Ok(()),
+                        "{} with replies from {source}",
+                        node.id()
+                    );
+                    assert_eq!(node.members().iter().filter(|it| it.is_live()).count(), 4);
+                }
+                network.pass(secs(1));
+            }
+        }
     }
 }
 

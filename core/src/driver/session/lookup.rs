@@ -7,10 +7,16 @@
 //! on the Challenge for that Hello, or on the Hello itself:
 //!     report the address in its envelope, and send no Answer
 //!     if that address is not the seed's: abandon any handshake with the seed
+//! if a handshake with the reported address has timed out, and the seed names that address again:
+//!     report the seed's own address instead
 //! ```
 //!
 //! A node avoids sessions with a virtual seed. The peer would have two sessions with this node, and
 //! would send in the wrong one. A balancer may also lead to another peer at any time.
+//!
+//! The last rule is for a seed that this node reaches only at its second address. The node then
+//! copies the member list there, and joins through the other members. The rule does not apply
+//! across address families: the node probably lacks the members' family, and would join only halfway.
 //!
 //! The responder takes a lookup for an ordinary Hello, and keeps no state. The reported address is
 //! not authenticated, so it needs a handshake like any other address.
@@ -34,10 +40,19 @@ pub(super) type Lookups = BTreeMap<SocketPeer, Lookup>;
 pub(super) struct Lookup {
     token: Token,
     is_answered: bool,
+    /// The node that the latest reply has named.
+    backend: Option<Backend>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Backend {
+    advertised: SocketPeer,
+    /// Whether a handshake with the advertised address has timed out.
+    has_timed_out: bool,
 }
 
 pub(in crate::driver) enum LookupReply {
-    /// The node with this advertised address has answered. It may be this node itself.
+    /// A node has answered, and is to be reached at this address. It may be this node itself.
     Node(SocketPeer),
     Mismatch(Mismatch),
     /// Another copy of the lookup was answered before.
@@ -47,10 +62,12 @@ pub(in crate::driver) enum LookupReply {
 impl Sessions {
     /// Begins a lookup, unless the previous one is unanswered. Returns whether the lookup is new.
     pub(in crate::driver) fn begin_lookup(&mut self, seed: SocketPeer) -> bool {
-        let is_new = self.lookups.get(&seed).is_none_or(|it| it.is_answered);
+        let previous = self.lookups.get(&seed);
+        let is_new = previous.is_none_or(|it| it.is_answered);
         if is_new {
+            let backend = previous.and_then(|it| it.backend);
             let token = self.handshake.issue_token();
-            self.lookups.insert(seed, Lookup { token, is_answered: false });
+            self.lookups.insert(seed, Lookup { token, is_answered: false, backend });
         }
         is_new
     }
@@ -87,7 +104,18 @@ impl Sessions {
             _ => return None,
         };
         let was_answered = mem::replace(&mut self.lookups.get_mut(&seed)?.is_answered, true);
-        Some((seed, if was_answered { LookupReply::Duplicate } else { reply }))
+        let reply = match reply {
+            _ if was_answered => LookupReply::Duplicate,
+            LookupReply::Node(node) => LookupReply::Node(self.choose_address(seed, node)?),
+            other => other,
+        };
+        Some((seed, reply))
+    }
+
+    /// Notes that a handshake with `peer` has timed out.
+    pub(super) fn note_silent_backend(&mut self, peer: SocketPeer) {
+        let backends = self.lookups.values_mut().filter_map(|it| it.backend.as_mut());
+        backends.filter(|it| it.advertised == peer).for_each(|it| it.has_timed_out = true);
     }
 
     /// Ends the handshake with `peer` if its Hello is unanswered. Returns the number of dropped frames.
@@ -98,6 +126,19 @@ impl Sessions {
         self.handshake.expire(peer);
         self.translation.forget_attempt(peer);
         self.backlog.take(peer, usize::MAX).len()
+    }
+
+    /// Records that a node with this advertised address has answered at `seed`. Returns the address
+    /// at which to talk to that node.
+    fn choose_address(&mut self, seed: SocketPeer, advertised: SocketPeer) -> Option<SocketPeer> {
+        let backend = &mut self.lookups.get_mut(&seed)?.backend;
+        let has_timed_out = backend
+            .is_some_and(|it| it.advertised == advertised && it.has_timed_out)
+            && !self.handshake.is_validated(advertised);
+        *backend = Some(Backend { advertised, has_timed_out });
+        let is_own = self.translation.address.map(SocketPeer::contact) == Some(advertised);
+        let is_same_family = seed.address().is_ipv4() == advertised.address().is_ipv4();
+        Some(if has_timed_out && is_same_family && !is_own { seed } else { advertised })
     }
 
     fn read_lookup_packet(
