@@ -21,7 +21,7 @@ mod config;
 mod confirm;
 mod context;
 pub(crate) mod endpoint;
-mod event;
+pub(crate) mod event;
 mod lifecycle;
 mod member;
 mod metrics;

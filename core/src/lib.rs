@@ -114,6 +114,12 @@ pub use self::{driver as endpoint, peer_index as places};
 /// What the project's other crates need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
+    pub mod buffer {
+        pub use crate::util::buffer::copy_into;
+    }
+    pub mod events {
+        pub use crate::cluster::event::messages::Messages;
+    }
     pub mod exchange {
         pub use crate::driver::session::exchange::*;
     }

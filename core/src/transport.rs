@@ -362,7 +362,7 @@ impl Transport {
                 && let streams::Message::Part { part, .. } = &mut message
                 && part.bytes().len() < DEFAULT_MAX_DATAGRAM
             {
-                part.detach();
+                part.detach(|bytes| self.datagrams.copy(bytes));
             }
             self.arrived = Some(wrap(message));
             let read = chunk.len() - reader.remaining();

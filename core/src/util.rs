@@ -1,6 +1,7 @@
 //! Small data structures and helpers that several layers share.
 
 pub(crate) mod budget;
+pub(crate) mod buffer;
 pub(crate) mod id;
 pub(crate) mod index;
 pub mod peer_index;

@@ -265,9 +265,9 @@ HOST_BUGS = {
 # For the soak, since `stress` does not measure the heap: 200 bytes with each delivered message.
 LEAK = Bug(
     "cluster/services/broadcast.rs",
-    "cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload })",
-    "core::hint::black_box(alloc::vec![1_u8; 200]).leak(); "
-    "cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload })",
+    "cx.events.push_messages(messages)",
+    "core::hint::black_box(alloc::vec![1_u8; 200 * messages.len()]).leak(); "
+    "cx.events.push_messages(messages)",
 )
 
 SWITCH = """

@@ -277,7 +277,9 @@ impl EndpointBuilder {
             id,
             seed_ids(),
         );
-        node.protocol.delivery.streams.delivers_batches = config.budget().is_limited();
+        // A trace shows each delivered message as a notice of its own, unless memory is short.
+        node.protocol.delivery.streams.delivers_batches =
+            driver.recording.is_none() || config.budget().is_limited();
         // The protocols' random choices may reveal these 64 bits of the entropy. The other 192 bits
         // remain secret.
         let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));

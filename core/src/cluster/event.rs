@@ -3,6 +3,7 @@
 //! `Cluster` in these comments is the handle of the tokio adapter, which consumes some events
 //! itself.
 
+pub(crate) mod messages;
 pub(super) mod queue;
 pub(super) mod sink;
 

@@ -27,6 +27,7 @@ use super::{
 };
 use crate::keys::KeyRing;
 use crate::protocols::key_rotation;
+use crate::util::buffer::copy_into;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire, Writer};
 use crate::{Peer, SocketPeer};
 
@@ -326,7 +327,12 @@ impl Datagrams {
             self.with_keys(now, neighbors, |keys| keys.handle_frame(from, frame));
             return None;
         }
-        Some((source, copy(frame, &mut self.frames)))
+        Some((source, self.copy(frame)))
+    }
+
+    /// Copies received bytes into a small buffer.
+    pub(crate) fn copy(&mut self, bytes: &[u8]) -> Bytes {
+        copy_into(&mut self.frames, SHARED, bytes)
     }
 
     /// The first byte of the message in a frame.
@@ -478,17 +484,4 @@ impl Datagrams {
             self.handshake_deadline = Some(now.saturating_add(HANDSHAKE_TICK));
         }
     }
-}
-
-/// Copies a frame out of the caller's buffer. `memory` is reused once all earlier frames in it have
-/// been dropped.
-fn copy(frame: &[u8], memory: &mut BytesMut) -> Bytes {
-    if frame.len() > SHARED {
-        return Bytes::copy_from_slice(frame);
-    }
-    if !memory.try_reclaim(frame.len()) {
-        *memory = BytesMut::with_capacity(SHARED);
-    }
-    memory.extend_from_slice(frame);
-    memory.split().freeze()
 }

@@ -155,8 +155,8 @@ pub struct Streams<P: Peer> {
     stability: Option<Stability<P>>,
     /// How the node deals with degraded members. `None` if it treats them like all others.
     steadiness: Option<Steadiness<P>>,
-    /// Whether one notice delivers all messages of a segment; see `part::take_first`. A notice per
-    /// short message would take a hundred times the memory.
+    /// Whether one notice delivers all messages of a segment, as a [batch](part). A notice per
+    /// short message takes more time, and a hundred times the memory.
     pub(crate) delivers_batches: bool,
     /// The node's uptime in periods, up to `settings.young`.
     age: u8,

@@ -40,7 +40,8 @@ impl Cluster {
     /// If the message is longer than 1 MiB, the node has left, or the wait may be a [deadlock](SendError::Deadlock).
     pub async fn broadcast(&self, payload: impl Into<Bytes>) -> Result<u64, SendError> {
         let payload = payload.into();
-        self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone())).await
+        let sending = self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone()));
+        sending.await.inspect(|_| self.shared.cork.count_message())
     }
 
     /// Broadcasts a message with delivery confirmation. By default, [all](Recipients::all) members must acknowledge it

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::task::{Poll, Waker};
 
 use rumormill_core::cluster::{Event, EventQueue};
+use rumormill_core::unstable::events::Messages;
 use tokio::sync::Notify;
 
 /// The size limit of a queue without backpressure, in bytes. This is twice the amount of stored
@@ -124,9 +125,24 @@ impl Subscribers {
 
     pub(super) fn publish(&mut self, event: Event) {
         self.all.values_mut().for_each(|subscriber| subscriber.push(&event));
-        if self.all.values().any(|it| it.role == Role::Observer) {
-            self.log.push(event);
+        if self.has_observer() {
+            self.append_to_log(event);
         }
+    }
+
+    pub(super) fn publish_messages(&mut self, messages: Messages) {
+        self.all.values_mut().for_each(|subscriber| subscriber.push_messages(&messages));
+        if self.has_observer() {
+            messages.for_each(|event| self.append_to_log(event));
+        }
+    }
+
+    fn has_observer(&self) -> bool {
+        self.all.values().any(|it| it.role == Role::Observer)
+    }
+
+    fn append_to_log(&mut self, event: Event) {
+        self.log.push(event);
         while self.log.events.bytes() > OBSERVED
             && let Some((number, oldest)) = self.log.pop()
         {
@@ -168,6 +184,14 @@ impl Subscriber {
             Role::Observer => {}
             Role::Monitor | Role::Buffer => self.queue.push(event.clone(), OBSERVED),
             Role::Consumer => self.queue.push(event.clone(), EventQueue::LIMIT),
+        }
+    }
+
+    fn push_messages(&mut self, messages: &Messages) {
+        match self.role {
+            Role::Monitor | Role::Observer => {}
+            Role::Buffer => self.queue.push_messages(messages.clone(), OBSERVED),
+            Role::Consumer => self.queue.push_messages(messages.clone(), EventQueue::LIMIT),
         }
     }
 }

@@ -204,7 +204,11 @@ impl Task {
     fn dispatch(&mut self, state: &mut State, shared: &Shared, now: Duration) {
         let State { endpoint, waiters, key_operations, .. } = state;
         let mut subscribers = lock(&shared.subscribers);
-        while let Some(event) = endpoint.poll_event() {
+        loop {
+            while let Some(messages) = endpoint.poll_messages() {
+                subscribers.publish_messages(messages);
+            }
+            let Some(event) = endpoint.poll_event() else { break };
             let Some(event) = waiters.dispatch(event) else { continue };
             match event {
                 Event::SearchRequest { .. } => self.deferred.push(event),

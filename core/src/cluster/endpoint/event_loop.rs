@@ -4,6 +4,7 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::{Endpoint, Output};
+use crate::cluster::event::messages::Messages;
 use crate::cluster::{EndpointBuilder, Event, roll_call};
 use crate::driver::transmit::Transmits;
 use crate::driver::{Dropped, MAX_TIMERS, SendFailure, Transmit};
@@ -180,6 +181,15 @@ impl Endpoint {
             .queue
             .pop()
             .inspect(|_| self.services.broadcast.backpressure.on_event_read(self.view.now))
+    }
+
+    /// The next events, if they are messages that share a buffer. This is faster than a call of
+    /// `poll_event` for each. Shared with the tokio adapter; not part of the public API.
+    #[doc(hidden)]
+    pub fn poll_messages(&mut self) -> Option<Messages> {
+        let messages = self.events.queue.pop_messages()?;
+        self.services.broadcast.backpressure.on_event_read(self.view.now);
+        Some(messages)
     }
 
     /// Sets the wall-clock time that corresponds to `now`.

@@ -6,6 +6,7 @@ use core::mem::{Discriminant, discriminant};
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use super::messages::Messages;
 use crate::SocketPeer;
 use crate::cluster::hosting::Problem;
 use crate::cluster::{Capability, Event, EventQueue, Warning, placement};
@@ -59,7 +60,11 @@ impl EventSink {
     }
 
     pub(crate) fn push(&mut self, event: Event) {
-        self.queue.push(event, self.budget.cap(budget::EVENTS, EventQueue::LIMIT));
+        self.queue.push(event, self.limit());
+    }
+
+    pub(crate) fn push_messages(&mut self, messages: Messages) {
+        self.queue.push_messages(messages, self.limit());
     }
 
     pub(crate) fn warn(&mut self, warning: Warning) {
@@ -77,6 +82,10 @@ impl EventSink {
             self.warned.push_back((now, key));
             self.warn(warning);
         }
+    }
+
+    fn limit(&self) -> usize {
+        self.budget.cap(budget::EVENTS, EventQueue::LIMIT)
     }
 }
 

@@ -39,6 +39,7 @@ use super::bottlenecks::Bottlenecks;
 use crate::cluster::config::TICK;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
 use crate::cluster::context::Cx;
+use crate::cluster::event::messages::Messages;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
@@ -49,7 +50,6 @@ use crate::driver::Host;
 use crate::protocols::lifecycle::Flush;
 use crate::protocols::reach::{self, Confirmer, Progress, RecipientSet, Refusal};
 use crate::protocols::streams;
-use crate::protocols::streams::part::take_first;
 use crate::reach::{Millionths, Outcome};
 use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::transport::frame::{Extension, Frame, Receipt};
@@ -239,11 +239,12 @@ impl Broadcast {
         use streams::Notice::{Delivered, Has, Missed, NotSent, TurnedAway};
         match notice {
             Delivered(Rumor { id, payload }) if id.origin != cx.view.id() => {
-                if cx.view.streams().delivers_batches {
-                    self.on_batch(cx, id, payload);
-                } else if self.accept(cx, id, &payload) {
-                    deliver(cx, id, payload);
-                }
+                let from = cx.view.describe(id.origin);
+                let messages = match cx.view.streams().delivers_batches {
+                    true => Messages::of_batch(from, id.sequence, payload),
+                    false => Messages::one(from, id.sequence, payload),
+                };
+                self.deliver(cx, messages);
             }
             Missed { origin, first, last } => {
                 let Some(lost) = self.duplicates.admit(origin, first, last) else { return };
@@ -325,34 +326,19 @@ impl Broadcast {
         if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
     }
 
-    /// Whether to deliver a message to the application. Duplicates are dropped. With
-    /// `skip_history`, so are messages from before this node joined.
-    fn accept(&mut self, cx: &mut Cx<'_>, id: Id<SocketPeer>, payload: &[u8]) -> bool {
-        if self.duplicates.admit(id.origin, id.sequence, id.sequence).is_none() {
-            return false;
-        }
-        self.inbound.count_delivery();
-        if self.history.contains(cx.view, id) {
-            cx.metrics.skipped += 1;
-            return false;
-        }
-        cx.metrics.delivered += 1;
-        self.recent.push(id, payload, cx.view.system_time);
-        true
-    }
-
-    /// Delivers a batch of consecutive messages, without duplicates and skipped history. Both can
-    /// occur only at the start of the batch, so everything from the first accepted message on is
-    /// delivered.
-    fn on_batch(&mut self, cx: &mut Cx<'_>, mut id: Id<SocketPeer>, mut rest: Bytes) {
-        let mut accepted = None;
-        while let (batch, Some(payload)) = (rest.clone(), take_first(&mut rest)) {
-            if self.accept(cx, id, &payload) {
-                accepted.get_or_insert((id, batch));
-            }
-            id.sequence += 1;
-        }
-        accepted.into_iter().for_each(|(first, batch)| deliver(cx, first, batch));
+    /// Delivers messages to the application. Duplicates are dropped. With `skip_history`, so are
+    /// messages from before this node joined. Both can occur only before the first new message.
+    fn deliver(&mut self, cx: &mut Cx<'_>, mut messages: Messages) {
+        let origin = messages.sender().id();
+        let Range { start, end } = messages.sequences();
+        let Some(first_new) = self.duplicates.admit(origin, start, end - 1) else { return };
+        self.inbound.count_deliveries(end - first_new);
+        let first = self.history.end(cx.view, origin).clamp(first_new, end);
+        cx.metrics.skipped += first - first_new;
+        cx.metrics.delivered += end - first;
+        messages.skip_to(first);
+        self.recent.extend(&messages, cx.view.system_time);
+        cx.events.push_messages(messages);
     }
 
     fn end(&mut self, cx: &mut Cx<'_>, sequence: u64, outcome: Outcome<SocketPeer>) {
@@ -499,10 +485,6 @@ impl Service for Broadcast {
     fn is_flushed(&self, LifecycleView { view, .. }: LifecycleView<'_>) -> bool {
         !self.is_confirming() && view.node.protocol.is_flushed(view.neighborhood())
     }
-}
-
-fn deliver(cx: &mut Cx<'_>, Id { origin, sequence }: Id<SocketPeer>, payload: Bytes) {
-    cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload });
 }
 
 /// Describes the recipients to `reach`. Uses `RecipientSet::Members` if they are exactly this node and all

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::protocols::streams::Streams;
 use crate::protocols::streams::limits::{max_fragments, max_joined};
-use crate::protocols::streams::part::{Content, LENGTH, Part, batch_of, messages};
+use crate::protocols::streams::part::{Content, LENGTH, Part, REST, messages, slices};
 use crate::protocols::streams::settings::Notice;
 use crate::protocols::streams::stream::Stream;
 use crate::rumor::{Id, Rumor};
@@ -50,12 +50,12 @@ impl<P: Peer> Streams<P> {
                 stream.pieces += 1;
                 stream.reserved = count.saturating_sub(stream.pieces);
                 if stream.reserved == 0 {
-                    let message = stream.joined();
+                    let prefix: &[u8] = if self.delivers_batches { &REST } else { &[] };
+                    let message = stream.joined_after(prefix);
                     stream.end_message();
-                    if message.len() > max_joined(&self.settings) {
+                    if message.len() - prefix.len() > max_joined(&self.settings) {
                         return report_missed(context, stream, segment.sequence + 1);
                     }
-                    let message = if self.delivers_batches { batch_of(&message) } else { message };
                     deliver_next(context, stream, segment.sequence, message);
                 }
             }
@@ -97,8 +97,8 @@ fn deliver_batch<P: Peer>(
     first: u64,
     block: &Bytes,
 ) {
-    let (next, length) = messages(block)
-        .fold((first, 0), |(next, length), it| (next + 1, length + LENGTH + it.len()));
+    let (next, length) =
+        slices(block).fold((first, 0), |(next, length), it| (next + 1, length + LENGTH + it.len()));
     if next > first && stream.sequence == Some(first) {
         deliver_next(context, stream, first, block.slice(..length));
         stream.sequence = Some(next);

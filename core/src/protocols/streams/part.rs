@@ -56,24 +56,30 @@ impl Part {
         }
     }
 
-    /// Copies the segment's content, so that it no longer keeps the whole receive buffer alive.
-    pub(crate) fn detach(&mut self) {
+    /// Moves the segment's content to the buffer that `copy` makes of it. The segment then no
+    /// longer keeps its former buffer alive.
+    pub(crate) fn detach(&mut self, copy: impl FnOnce(&[u8]) -> Bytes) {
         let (Content::Messages(bytes) | Content::Piece { bytes, .. }) = &mut self.content;
-        *bytes = Bytes::copy_from_slice(bytes);
+        *bytes = copy(bytes);
     }
 }
 
 /// Iterates over the messages in a batch. Stops at the first length that overruns it.
 pub fn messages(block: &Bytes) -> impl Iterator<Item = Bytes> {
-    let mut at = 0;
+    let mut end = 0;
+    slices(block).map(move |message| {
+        end += LENGTH + message.len();
+        block.slice(end - message.len()..end)
+    })
+}
+
+/// Like [`messages`], but only borrows each message.
+pub(crate) fn slices(mut block: &[u8]) -> impl Iterator<Item = &[u8]> {
     core::iter::from_fn(move || {
-        let (length, rest) = block[at..].split_first_chunk::<LENGTH>()?;
-        let length = usize::from(u16::from_le_bytes(*length));
-        if length > rest.len() {
-            return None;
-        }
-        at += LENGTH + length;
-        Some(block.slice(at - length..at))
+        let (length, rest) = block.split_first_chunk::<LENGTH>()?;
+        let (message, later) = rest.split_at_checked(u16::from_le_bytes(*length).into())?;
+        block = later;
+        Some(message)
     })
 }
 
@@ -85,20 +91,7 @@ pub fn append(block: &mut Vec<u8>, message: &Bytes) {
 
 /// In a delivered batch, this length prefix means that the message fills the rest of the buffer. It
 /// cannot be mistaken for a real length, because no segment holds 65,535 bytes.
-const REST: [u8; LENGTH] = [u8::MAX; LENGTH];
-
-/// Wraps a single message of any length as a delivered batch.
-pub(super) fn batch_of(message: &[u8]) -> Bytes {
-    [&REST, message].concat().into()
-}
-
-/// Removes the first message from a delivered batch.
-pub(crate) fn take_first(batch: &mut Bytes) -> Option<Bytes> {
-    let message =
-        if batch.starts_with(&REST) { batch.slice(LENGTH..) } else { messages(batch).next()? };
-    *batch = batch.slice(LENGTH + message.len()..);
-    Some(message)
-}
+pub(crate) const REST: [u8; LENGTH] = [u8::MAX; LENGTH];
 
 /// Splits a message into fragments of at most `size` bytes.
 pub fn pieces(message: &Bytes, size: usize) -> impl Iterator<Item = Content> {
@@ -118,12 +111,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_batch_reads_back(short: Vec<Vec<u8>>, long in 0..70_000_usize) {
-            let (mut block, long) = (Vec::new(), alloc::vec![u8::MAX; long]);
+        fn a_batch_reads_back(short: Vec<Vec<u8>>) {
+            let mut block = Vec::new();
             short.iter().for_each(|message| append(&mut block, &message.clone().into()));
-            let read = |mut batch| Vec::from_iter(core::iter::from_fn(|| take_first(&mut batch)));
-            prop_assert_eq!(read(block.into()), short);
-            prop_assert_eq!(read(batch_of(&long)), [long]);
+            prop_assert_eq!(Vec::from_iter(messages(&block.into())), short);
         }
     }
 }

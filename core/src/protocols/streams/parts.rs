@@ -4,6 +4,10 @@
 //! Small blocks avoid heap fragmentation. Evicting a segment frees a datagram-sized hole in the
 //! heap. A block can reuse such a hole, whereas one large buffer per stream could not.
 //!
+//! A long queue copies its segments into larger buffers, called *slabs*. Its segments have left the
+//! processor's cache by the time they are evicted, so freeing each of them singly would take a
+//! quarter of a busy node's time.
+//!
 //! This module is internal. Its public path is kept for compatibility.
 #![doc(hidden)]
 
@@ -11,22 +15,33 @@ use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};
 use core::{fmt, mem};
 
+use bytes::{Bytes, BytesMut};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::protocols::streams::part::Part;
+use crate::unstable::buffer::copy_into;
 
 /// The maximum number of segments in a block. A full block takes about as much memory as a
 /// datagram.
 const BLOCK: usize = 16;
 
-/// A queue of segments, oldest first. Equality and serialisation ignore the block layout.
+/// The size of a slab, in bytes.
+const SLAB: usize = 16 << 10;
+
+/// A queue begins to use slabs at this number of segments, and stops at half of it. At most two
+/// slabs are partly used, which is little beside that many segments.
+const LONG: usize = 256;
+
+/// A queue of segments, oldest first. Equality and serialisation ignore the memory layout.
 #[derive(Clone, Default)]
 pub struct Parts {
     /// The blocks. None is empty, and all but the first and the last are full.
     blocks: VecDeque<VecDeque<Part>>,
     /// An empty block that is kept for reuse, so that a queue of steady length does not allocate.
     spare: VecDeque<Part>,
+    /// The unused part of the latest slab. `None` if no segment is in a slab.
+    slab: Option<BytesMut>,
     len: usize,
 }
 
@@ -65,7 +80,10 @@ impl Parts {
     }
 
     /// Appends a segment.
-    pub fn push(&mut self, segment: Part) {
+    pub fn push(&mut self, mut segment: Part) {
+        if self.len >= LONG && segment.bytes().len() <= SLAB / 8 {
+            segment.detach(|bytes| copy_into(self.slab.get_or_insert_default(), SLAB, bytes));
+        }
         self.len += 1;
         match self.blocks.back_mut() {
             Some(last) if last.len() < BLOCK => last.push_back(segment),
@@ -84,7 +102,7 @@ impl Parts {
         if let Some(empty) = self.blocks.pop_front_if(|first| first.is_empty()) {
             self.spare = empty;
         }
-        debug_assert_eq!(self.blocks.is_empty(), self.len == 0);
+        self.on_dropped();
     }
 
     /// Drops the latest segment, if there is one.
@@ -92,7 +110,15 @@ impl Parts {
         let dropped = self.blocks.back_mut().and_then(VecDeque::pop_back);
         self.len -= usize::from(dropped.is_some());
         self.blocks.pop_back_if(|last| last.is_empty());
+        self.on_dropped();
+    }
+
+    /// Copies the segments out of their slabs if the queue has become short.
+    fn on_dropped(&mut self) {
         debug_assert_eq!(self.blocks.is_empty(), self.len == 0);
+        if self.len <= LONG / 2 && self.slab.take().is_some() {
+            self.blocks.iter_mut().flatten().for_each(|it| it.detach(Bytes::copy_from_slice));
+        }
     }
 
     /// Frees unused capacity.

@@ -437,9 +437,16 @@ impl<P: Peer> Stream<P> {
     /// Reassembles the message whose fragments are the latest segments.
     #[must_use]
     pub fn joined(&self) -> Bytes {
+        self.joined_after(&[])
+    }
+
+    /// Like `joined`, but the message follows `prefix` in the result.
+    pub(super) fn joined_after(&self, prefix: &[u8]) -> Bytes {
         let numbers = self.next - u64::from(self.pieces)..self.next;
         let pieces = numbers.filter_map(|number| self.part(number)).map(Part::bytes);
-        let mut message = Vec::with_capacity(pieces.clone().map(Bytes::len).sum());
+        let length: usize = pieces.clone().map(Bytes::len).sum();
+        let mut message = Vec::with_capacity(prefix.len() + length);
+        message.extend_from_slice(prefix);
         pieces.for_each(|fragment| message.extend_from_slice(fragment));
         message.into()
     }

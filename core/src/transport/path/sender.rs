@@ -24,6 +24,7 @@ use crate::protocols::path::{
     Ack, Bulk, Data, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer,
 };
 use crate::util::budget::MemoryBudget;
+use crate::util::buffer::copy_into;
 use crate::wire::{Wire, encode_message};
 
 /// Probes are at most this far apart, unless a round trip takes longer.
@@ -101,11 +102,7 @@ impl Scratch {
         if self.budget.is_limited() {
             return Bytes::copy_from_slice(&mem::take(&mut self.encoded));
         }
-        if !self.memory.try_reclaim(self.encoded.len()) {
-            self.memory = BytesMut::with_capacity(self.encoded.len().max(16 << 10));
-        }
-        self.memory.extend_from_slice(&self.encoded);
-        self.memory.split().freeze()
+        copy_into(&mut self.memory, self.encoded.len().max(16 << 10), &self.encoded)
     }
 }
 

@@ -39,3 +39,20 @@ proptest! {
         prop_assert_eq!((hasher.hash_one(&read), &read), (hasher.hash_one(&parts), &parts));
     }
 }
+
+/// The few segments of a short queue would each keep a whole shared buffer in memory.
+#[test]
+fn segments_share_buffers_only_while_the_queue_is_long() {
+    let part = |sequence| {
+        let content = Content::Messages(vec![sequence as u8; 1000].into());
+        Part { sequence, key: None, content }
+    };
+    let shared = |parts: &Parts| parts.iter().filter(|it| !it.bytes().is_unique()).count();
+    for drop_one in [Parts::drop_oldest, Parts::drop_latest] {
+        let mut parts = Parts::from_iter((0..1000).map(part));
+        assert!(shared(&parts) > 700);
+        (0..900).for_each(|_| drop_one(&mut parts));
+        assert_eq!((parts.len(), shared(&parts)), (100, 0));
+        assert!(parts.iter().all(|it| *it == part(it.sequence)));
+    }
+}

@@ -20,7 +20,6 @@ use crate::cluster::view::NodeView;
 use crate::protocols::lifecycle::history::{self, Request};
 use crate::protocols::reach;
 use crate::protocols::streams::{self, Content, Head, Part};
-use crate::rumor::Id;
 use crate::stacks::delivery;
 use crate::transport::frame::Frame;
 use crate::{Event, SocketPeer};
@@ -114,13 +113,6 @@ impl History {
         self.ends.entry(origin).and_modify(|end| end.is_final = true);
     }
 
-    /// Whether a message is skipped.
-    pub(super) fn contains(&mut self, view: &NodeView, id: Id<SocketPeer>) -> bool {
-        // Try the cached end first, so that it is computed only once per segment.
-        let is_known = self.ends.get(&id.origin).is_some_and(|end| id.sequence < end.message);
-        is_known || id.sequence < self.end(view, id.origin)
-    }
-
     /// Removes the skipped messages from an outgoing acknowledgement.
     pub(crate) fn restrict(&mut self, view: &NodeView, to: &[SocketPeer], message: &mut Message) {
         if let Message::Delivery(delivery::Message::Reach(message)) = message
@@ -171,7 +163,7 @@ fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: history::Message<SocketPeer
 fn beginning(segment: &Part) -> Range<u64> {
     let first = segment.sequence;
     match &segment.content {
-        Content::Messages(block) => first..first + streams::messages(block).count() as u64,
+        Content::Messages(block) => first..first + streams::part::slices(block).count() as u64,
         Content::Piece { index, .. } => first + u64::from(*index > 0)..first + 1,
     }
 }

@@ -62,7 +62,7 @@ impl Inbound {
         self.waiting.is_empty()
     }
 
-    pub(super) fn count_delivery(&mut self) {
-        self.delivered += 1;
+    pub(super) fn count_deliveries(&mut self, messages: u64) {
+        self.delivered += messages;
     }
 }

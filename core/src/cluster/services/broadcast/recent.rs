@@ -4,7 +4,7 @@
 //! All members acknowledge a confirmed message. For other messages, this node gets acknowledgements
 //! only from its children in the broadcast tree. Members that join later are not counted.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -14,6 +14,7 @@ use arrayvec::ArrayVec;
 use super::flush::complete_before;
 use crate::SocketPeer;
 use crate::cluster::Member;
+use crate::cluster::event::messages::Messages;
 use crate::cluster::view::NodeView;
 use crate::reach::Reach;
 use crate::rumor::Id;
@@ -62,6 +63,27 @@ impl RecentMessage {
         self.confirmed.map(|(_, of)| of).or(self.live.as_ref().map(|live| live.len() as u32))
     }
 
+    fn empty(id: Id<SocketPeer>) -> Self {
+        let (at, reach, grown, observable, prefix, live, children, confirmed) = Default::default();
+        Self { id, at, reach, grown, observable, prefix, live, children, confirmed }
+    }
+
+    /// Turns this entry into that of a new message.
+    fn overwrite(&mut self, id: Id<SocketPeer>, payload: &[u8], at: Duration) {
+        self.id = id;
+        self.at = at;
+        self.reach = 1;
+        self.grown = at;
+        self.observable = 1;
+        self.prefix.clear();
+        self.prefix.try_extend_from_slice(&payload[..payload.len().min(PREFIX)]).expect("it fits");
+        self.live = None;
+        if !self.children.is_empty() {
+            self.children.clear();
+        }
+        self.confirmed = None;
+    }
+
     fn review(
         &mut self,
         is_own: bool,
@@ -93,52 +115,66 @@ impl RecentMessage {
 }
 
 pub(crate) struct Recent {
-    /// The recent messages, newest first.
-    latest: VecDeque<RecentMessage>,
+    /// A ring of the recent messages. A new message overwrites the oldest one in place, which is
+    /// several times faster than building a new entry.
+    ring: Vec<RecentMessage>,
+    /// The index of the newest message.
+    newest: usize,
     capacity: usize,
 }
 
 impl Recent {
     pub(super) fn new(budget: MemoryBudget) -> Self {
-        Self { latest: VecDeque::with_capacity(1), capacity: budget.cap(budget::RECENT, MESSAGES) }
+        Self {
+            ring: Vec::with_capacity(1),
+            newest: 0,
+            capacity: budget.cap(budget::RECENT, MESSAGES),
+        }
     }
 
     pub(super) fn push(&mut self, id: Id<SocketPeer>, payload: &[u8], at: Duration) {
-        self.latest.truncate(self.capacity - 1);
-        self.latest.push_front(RecentMessage {
-            id,
-            at,
-            reach: 1,
-            grown: at,
-            observable: 1,
-            prefix: payload[..payload.len().min(PREFIX)].try_into().expect("it fits"),
-            live: None,
-            children: BTreeMap::new(),
-            confirmed: None,
-        });
+        if self.ring.len() < self.capacity {
+            self.newest = self.ring.len();
+            self.ring.push(RecentMessage::empty(id));
+        } else {
+            self.newest = if self.newest + 1 == self.capacity { 0 } else { self.newest + 1 };
+        }
+        self.ring[self.newest].overwrite(id, payload, at);
+    }
+
+    pub(super) fn extend(&mut self, messages: &Messages, at: Duration) {
+        let origin = messages.sender().id();
+        let overwritten = messages.len().saturating_sub(self.capacity);
+        for (sequence, payload) in messages.sequences().zip(messages.payloads()).skip(overwritten) {
+            self.push(Id { origin, sequence }, payload, at);
+        }
     }
 
     /// Notes that all members are asked to confirm the latest message, unless the node is alone.
     pub(super) fn confirm_latest(&mut self, reach: &Reach<SocketPeer>) {
-        self.latest[0].confirmed = (reach.of > 1).then_some((reach.have, reach.of));
+        self.ring[self.newest].confirmed = (reach.of > 1).then_some((reach.have, reach.of));
     }
 
     pub(super) fn acknowledge(&mut self, id: Id<SocketPeer>) {
-        let message = self.latest.iter_mut().find(|message| message.id == id);
+        let message = self.ring.iter_mut().find(|message| message.id == id);
         if let Some((have, _)) = message.and_then(|message| message.confirmed.as_mut()) {
             *have += 1;
         }
     }
 
+    /// The recent messages, newest first.
     pub(crate) fn messages(&mut self, view: &NodeView) -> Vec<RecentMessage> {
         let members = view.members();
         self.review(view, &members.iter().filter(|it| it.is_live()).map(Member::id).collect());
-        self.latest.iter().cloned().collect()
+        let mut messages = self.ring.clone();
+        messages.rotate_left(self.ring.len().min(self.newest + 1));
+        messages.reverse();
+        messages
     }
 
     pub(super) fn review(&mut self, view: &NodeView, live: &Arc<[SocketPeer]>) {
         let live = (!view.is_overlay()).then_some(live);
-        for message in &mut self.latest {
+        for message in &mut self.ring {
             let Id { origin, sequence } = message.id;
             let stream = view.streams().stream(origin);
             let children = stream.into_iter().flat_map(|stream| {
@@ -174,7 +210,7 @@ mod tests {
     ) -> (u32, u32, Option<u32>) {
         let live = live.map(|live| (1..=live).map(member).collect());
         let children = children.iter().map(|&(port, has_it)| (member(port), has_it));
-        let message = &mut recent.latest[0];
+        let message = &mut recent.ring[0];
         message.review(true, live.as_ref(), children, Duration::from_secs(second));
         (message.reach, message.observable, message.members())
     }
@@ -187,7 +223,7 @@ mod tests {
         // Member 5 joins and gets the message. Then all members but this node fail.
         assert_eq!(review(recent, Some(5), &[(2, true), (5, true)], 2), (2, 2, Some(4)));
         assert_eq!(review(recent, Some(1), &[], 3), (2, 2, Some(4)));
-        assert_eq!(recent.latest[0].grown, Duration::from_secs(2));
+        assert_eq!(recent.ring[0].grown, Duration::from_secs(2));
     }
 
     #[test]
@@ -200,7 +236,7 @@ mod tests {
             doubt: Default::default(),
             silent: Vec::new(),
         });
-        recent.acknowledge(recent.latest[0].id);
+        recent.acknowledge(recent.ring[0].id);
         assert_eq!(review(recent, None, &[(2, true)], 2), (7, 8, Some(8)));
     }
 }
