@@ -40,6 +40,7 @@ pub(crate) mod frame;
 mod order;
 pub(crate) mod path;
 mod recycling;
+mod run;
 mod table;
 
 use alloc::collections::VecDeque;
@@ -53,10 +54,12 @@ use rand::{RngExt, SeedableRng};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, PathFrame, Receipt};
 use self::path::{Bulk, Class, FRAGMENT, Fragment, LARGEST, Lane, MtuMessage, Packet};
+use self::run::Run;
 use self::table::Paths;
 use crate::SocketPeer;
 use crate::driver::Datagrams;
 use crate::protocols::membership::Kind;
+use crate::protocols::path::Head;
 use crate::protocols::streams::{self, ANY};
 use crate::stacks::{delivery, provider, standard};
 use crate::util::budget::MemoryBudget;
@@ -87,8 +90,11 @@ pub(crate) struct Transport {
     /// decoded frame takes more memory than its bytes.
     chunks: VecDeque<Bytes>,
     /// Whether the latest packet has completed a *bundle*: several chunks that were sent in one
-    /// large datagram. These chunks share one large buffer.
+    /// large datagram, or joined in a [run]. These chunks share one large buffer.
     has_bundle: bool,
+    /// The sender and the head of the latest packet, if a run can follow that packet.
+    latest: Option<(SocketPeer, Head)>,
+    run: Run,
     /// The messages that were queued since the latest flush.
     unflushed: usize,
     /// The target, sequence number and send time of the latest membership ping. Its ack yields a
@@ -121,6 +127,8 @@ impl Transport {
             arrived: None,
             chunks: VecDeque::new(),
             has_bundle: false,
+            latest: None,
+            run: Run::default(),
             unflushed: 0,
             probe: None,
             random: SeedableRng::seed_from_u64(seed),
@@ -225,17 +233,18 @@ impl Transport {
         }
     }
 
-    /// Handles a datagram, and returns its sender if it is valid. [`poll_frame`](Self::poll_frame)
-    /// then yields the frames that it has completed. If `accepts_chunks` is `false`, chunks go
-    /// unacknowledged, which slows their sender.
+    /// Handles the frame of a datagram, and returns its sender if it is valid.
+    /// [`poll_frame`](Self::poll_frame) then yields the frames that it has completed. If
+    /// `accepts_chunks` is `false`, chunks go unacknowledged, which slows their sender.
     pub(crate) fn receive(
         &mut self,
         now: Duration,
-        neighbors: &[SocketPeer],
-        (source, datagram): (SocketAddr, &mut [u8]),
+        source: SocketAddr,
+        frame: &[u8],
         accepts_chunks: bool,
     ) -> Option<SocketPeer> {
-        let (source, frame) = self.datagrams.extract(now, neighbors, source, datagram)?;
+        self.latest = None;
+        let frame = self.datagrams.copy(frame);
         if self.datagrams.tag(&frame) != Some(frame::PATH) {
             let (from, frame) = self.datagrams.accept(now, source, &frame)?;
             self.arrived = Some(frame);
@@ -248,8 +257,37 @@ impl Transport {
             self.send_mtu_message(now, from, answer);
         }
         packet.serial = packet.serial.filter(|_| accepts_chunks);
+        self.latest = Head::of(&packet).map(|head| (from, head));
         self.paths.on_packet(now, from, packet, |chunk| self.chunks.push_back(chunk));
         self.has_bundle = self.chunks.iter().any(|it| it.len() > self.paths.max_datagram);
+        Some(from)
+    }
+
+    /// Begins a [run] if the latest frame was a packet that its path has received in order. A node
+    /// with a memory limit has no buffer for runs.
+    pub(crate) fn begin_run(&mut self) {
+        if let Some((from, head)) = self.latest.take().filter(|_| !self.paths.budget.is_limited())
+            && self.paths.expects(from, head.next().number())
+        {
+            self.run.begin(from, &self.datagrams.header_from(from), head);
+        }
+    }
+
+    /// Adds the frame of a datagram to the run, and returns whether it fits there.
+    pub(crate) fn extend_run(&mut self, source: SocketAddr, frame: &[u8]) -> bool {
+        let fits = self.run.extend(source, frame);
+        if fits {
+            self.datagrams.count_accepted();
+        }
+        fits
+    }
+
+    /// Handles the run, and returns its sender unless it is empty. [`poll_frame`](Self::poll_frame)
+    /// then yields the frames that it has completed.
+    pub(crate) fn end_run(&mut self, now: Duration) -> Option<SocketPeer> {
+        let (from, packet) = self.run.end()?;
+        self.paths.on_packet(now, from, packet, |chunk| self.chunks.push_back(chunk));
+        self.has_bundle = true;
         Some(from)
     }
 
@@ -326,6 +364,7 @@ impl Transport {
     /// Frees idle memory, and forgets the paths to former neighbours.
     pub(crate) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
         self.chunks.shrink_to(HIGH_WATER);
+        self.run = Run::default();
         self.paths.review(now, is_neighbor);
     }
 

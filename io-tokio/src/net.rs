@@ -2,6 +2,7 @@
 
 pub(crate) mod addresses;
 pub(crate) mod advertise;
+mod batch;
 pub(crate) mod bind;
 pub(crate) mod memory;
 pub(crate) mod network;

@@ -28,7 +28,7 @@ use super::{
 use crate::keys::KeyRing;
 use crate::protocols::key_rotation;
 use crate::util::buffer::copy_into;
-use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire, Writer};
+use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, MAGIC, Wire, Writer};
 use crate::{Peer, SocketPeer};
 
 /// The time between two calls of [`Sessions::tick`].
@@ -289,17 +289,18 @@ impl Datagrams {
         datagram: &mut [u8],
     ) -> Option<(SocketPeer, M)> {
         let (source, frame) = self.extract(now, neighbors, source, datagram)?;
+        let frame = self.copy(frame);
         self.accept(now, source, &frame)
     }
 
     /// The first half of `receive`: decrypts a datagram, and returns its source and its frame.
-    pub(crate) fn extract(
+    pub(crate) fn extract<'a>(
         &mut self,
         now: Duration,
         neighbors: &[SocketPeer],
         source: SocketAddr,
-        datagram: &mut [u8],
-    ) -> Option<(SocketAddr, Bytes)> {
+        datagram: &'a mut [u8],
+    ) -> Option<(SocketAddr, &'a [u8])> {
         self.age_sessions(now);
         self.dropped = None;
         let (source, opened) = match Arrival::read(source, datagram) {
@@ -327,7 +328,7 @@ impl Datagrams {
             self.with_keys(now, neighbors, |keys| keys.handle_frame(from, frame));
             return None;
         }
-        Some((source, self.copy(frame)))
+        Some((source, frame))
     }
 
     /// Copies received bytes into a small buffer.
@@ -338,6 +339,16 @@ impl Datagrams {
     /// The first byte of the message in a frame.
     pub(crate) fn tag(&self, frame: &Bytes) -> Option<u8> {
         crate::wire::decode_header(&self.gate.label, frame).ok()?.1.byte().ok()
+    }
+
+    /// The header of a peer's frames to this node.
+    pub(crate) fn header_from(&self, peer: SocketPeer) -> Header {
+        Header { label: self.gate.label, from: peer.epoch(), to: self.gate.epoch }
+    }
+
+    /// Counts a frame that the caller has accepted without decoding it.
+    pub(crate) fn count_accepted(&mut self) {
+        self.counters.incoming.accepted += 1;
     }
 
     /// The second half of `receive`: decodes a frame.

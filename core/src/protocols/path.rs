@@ -62,9 +62,9 @@ pub(crate) use fragment::{Class, FRAGMENT};
 pub(crate) use mtu::LARGEST;
 pub use mtu::{MtuDiscovery, MtuMessage};
 pub(crate) use order::{Order, Sequence};
-pub(crate) use packet::OVERHEAD;
 pub use packet::{Ack, Data, Packet};
 use packet::{Chunk, MAX_SPAN, RANGES, varint_len};
+pub(crate) use packet::{Head, OVERHEAD};
 
 /// The send window: how far the sender may run ahead of its first unacknowledged chunk, in chunks.
 /// The send window has room for the whole flow control windows of four broadcast streams.
@@ -454,7 +454,8 @@ impl ReceiveBuffer {
         }
     }
 
-    fn is_next(&self, number: u64) -> bool {
+    /// Whether this chunk is the next to be delivered, and no other chunk is buffered.
+    pub(crate) fn is_next(&self, number: u64) -> bool {
         number == self.next && self.chunks.is_empty()
     }
 

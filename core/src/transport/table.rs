@@ -422,6 +422,11 @@ impl Paths {
         self.with(now, from, |path| path.sender.mtu.discovery.on_message(message))?
     }
 
+    /// Whether the path from a peer would deliver this chunk at once.
+    pub(super) fn expects(&self, from: SocketPeer, number: u64) -> bool {
+        self.table.get(&from).is_some_and(|it| it.receiver.expects(number))
+    }
+
     /// Delivers the chunks that a packet completes.
     pub(super) fn on_packet(
         &mut self,

@@ -31,12 +31,9 @@ pub(crate) fn exchange(now: Duration, mut ends: [(u16, &mut Transport); 2]) -> [
         silent += 1;
         while let Some(transmit) = sender.datagrams.poll_transmit(1) {
             if transmit.destination == peer(*to).address() {
-                receiver.receive(
-                    now,
-                    &[],
-                    (peer(*from).address(), &mut transmit.contents.to_vec()),
-                    true,
-                );
+                let datagram = &mut transmit.contents.to_vec();
+                let opened = receiver.datagrams.extract(now, &[], peer(*from).address(), datagram);
+                opened.and_then(|(source, frame)| receiver.receive(now, source, frame, true));
                 arrived[1 - turn].extend(iter::from_fn(|| receiver.poll_frame(now, peer(*from))));
             }
             silent = 0;

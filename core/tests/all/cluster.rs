@@ -14,6 +14,7 @@ mod order;
 mod output;
 mod pauses;
 mod pools;
+mod runs;
 mod subscriptions;
 
 use std::net::SocketAddr;

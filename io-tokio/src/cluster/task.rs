@@ -162,20 +162,23 @@ impl Task {
         mut state: Guard<'a>,
         now: Duration,
     ) -> (Guard<'a>, bool) {
-        for _ in 0..BATCH {
+        let mut count = 0;
+        while count < BATCH {
             // Keep the lock only if the next datagram needs no system call.
             let kept = self.socket.has_buffered().then_some(state);
             let received = self.socket.try_receive();
             state = kept.unwrap_or_else(|| shared.lock());
             match received {
-                Ok((source, datagram)) => {
-                    state.endpoint.handle_datagram(now, source, datagram);
-                    if let Some(reason) = state.endpoint.last_dropped() {
+                Ok(mut batch) => {
+                    count += batch.len();
+                    let source = batch.source;
+                    state.endpoint.handle_datagrams(now, source, &mut batch, &mut |reason| {
                         tracing::debug!(target: TARGET, %source, %reason, "datagram dropped");
-                    }
+                    });
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return (state, false),
                 Err(error) => {
+                    count += 1;
                     state.endpoint.receive_failed();
                     tracing::debug!(target: TARGET, %error, "receive failed");
                 }

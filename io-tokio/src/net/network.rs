@@ -10,6 +10,7 @@ use rumormill_core::Epoch;
 use rumormill_core::driver::{SendFailure, Transmit};
 use tokio::sync::oneshot;
 
+use super::batch::Batch;
 use super::memory::{MemoryNetwork, MemorySocket, Process};
 use crate::log::warn_of_missing_key;
 use crate::net::tcp::{Monitor, Security, Tcp};
@@ -174,11 +175,11 @@ impl Socket {
         }
     }
 
-    pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
+    pub(crate) fn try_receive(&mut self) -> io::Result<Batch<'_>> {
         match self {
-            Self::Udp(udp) => udp.try_receive(),
-            Self::Tcp(tcp) => tcp.try_receive(),
-            Self::Memory(socket) => socket.try_receive(),
+            Self::Udp(udp) => udp.try_receive_batch(),
+            Self::Tcp(tcp) => tcp.try_receive().map(Batch::single),
+            Self::Memory(socket) => socket.try_receive().map(Batch::single),
         }
     }
 

@@ -5,6 +5,7 @@ mod buffers;
 mod fragmentation;
 
 use std::io::{self, IoSliceMut};
+use std::mem;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Once;
 
@@ -15,6 +16,7 @@ use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
 use self::fragmentation::Fragmentation;
+use super::batch::Batch;
 
 /// An upper bound on a datagram, and on a batch that one system call receives, in bytes.
 const LARGEST: usize = 1 << 16;
@@ -110,22 +112,42 @@ impl Udp {
 
     /// Returns the next datagram and its source address, or fails with [`io::ErrorKind::WouldBlock`].
     pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
-        let Self { socket, state, buffer, batch, consumed, .. } = self;
-        let Some(state) = state else {
-            let (length, source) = socket.try_recv_from(buffer)?;
-            return Ok((source, &mut buffer[..length]));
-        };
-        if *consumed == batch.len {
-            let mut received = [RecvMeta::default()];
-            socket.try_io(Interest::READABLE, || {
-                state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
-            })?;
-            [*batch] = received;
-            *consumed = 0;
+        self.fill()?;
+        let start = self.consumed;
+        self.consumed = self.batch.len.min(start + self.batch.stride);
+        Ok((self.batch.addr, &mut self.buffer[start..self.consumed]))
+    }
+
+    /// Like `try_receive`, but returns all datagrams that have arrived together.
+    pub(crate) fn try_receive_batch(&mut self) -> io::Result<Batch<'_>> {
+        self.fill()?;
+        let start = mem::replace(&mut self.consumed, self.batch.len);
+        let contents = &mut self.buffer[start..self.consumed];
+        Ok(Batch::new(self.batch.addr, contents, self.batch.stride))
+    }
+
+    /// Receives the next batch, unless the last one has more datagrams.
+    fn fill(&mut self) -> io::Result<()> {
+        if self.has_buffered() {
+            return Ok(());
         }
-        let start = *consumed;
-        *consumed = batch.len.min(start + batch.stride);
-        Ok((batch.addr, &mut buffer[start..*consumed]))
+        let Self { socket, state, buffer, .. } = self;
+        let mut received = [RecvMeta::default()];
+        match state {
+            Some(state) => {
+                socket.try_io(Interest::READABLE, || {
+                    state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
+                })?;
+            }
+            None => {
+                let [single] = &mut received;
+                (single.len, single.addr) = socket.try_recv_from(buffer)?;
+                single.stride = single.len;
+            }
+        }
+        [self.batch] = received;
+        self.consumed = 0;
+        Ok(())
     }
 
     /// How many datagrams one system call can send.

@@ -6,6 +6,7 @@
 //! have failed at once. A *notice* is a protocol's output to the local node, and a *segment* is a
 //! datagram-sized unit of broadcast data.
 
+use core::net::SocketAddr;
 use core::slice;
 use core::time::Duration;
 
@@ -75,6 +76,57 @@ impl Endpoint {
         let result = act(&mut services.keys, cx);
         self.drain_transport();
         result
+    }
+
+    /// Decrypts a datagram. Returns its sender's address and its frame, if it has one.
+    pub(super) fn open_datagram<'a>(
+        &mut self,
+        source: SocketAddr,
+        datagram: &'a mut [u8],
+    ) -> Option<(SocketAddr, &'a [u8])> {
+        let neighbors = self.view.neighborhood().peers();
+        self.transport.datagrams.extract(self.view.now, neighbors, source, datagram)
+    }
+
+    /// Handles a datagram from `source`, given what [`open_datagram`](Self::open_datagram) has
+    /// returned.
+    pub(super) fn receive_datagram(
+        &mut self,
+        source: SocketAddr,
+        frame: Option<(SocketAddr, &[u8])>,
+    ) {
+        self.adjust_flow();
+        let now = self.view.now;
+        let accepts_chunks = !self.services.broadcast.inbound.is_full();
+        let receive = |(sender, frame)| self.transport.receive(now, sender, frame, accepts_chunks);
+        if let Some(from) = frame.and_then(receive) {
+            self.receive_frames(from);
+        } else if let Some(reason) = self.last_dropped() {
+            self.lifecycle.on_dropped(&self.view, &mut self.transport, reason);
+            self.check_entropy(source, reason);
+        }
+        self.finish_input();
+    }
+
+    /// Handles the packets that the transport has joined into a run, if there are any.
+    pub(super) fn receive_run(&mut self) {
+        if let Some(from) = self.transport.end_run(self.view.now) {
+            self.receive_frames(from);
+            self.finish_input();
+        }
+    }
+
+    fn receive_frames(&mut self, from: SocketPeer) {
+        self.lifecycle.connectivity.on_heard(&self.view);
+        while let Some(frame) = self.transport.poll_frame(self.view.now, from) {
+            self.receive(from, frame);
+        }
+    }
+
+    fn finish_input(&mut self) {
+        self.drain_transport();
+        self.continue_placements();
+        self.continue_lifecycle();
     }
 
     pub(super) fn receive(&mut self, from: SocketPeer, frame: Frame) {

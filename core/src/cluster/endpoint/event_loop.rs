@@ -70,24 +70,8 @@ impl Endpoint {
         }
         self.check_time(now);
         self.advance(now);
-        self.adjust_flow();
-        let accepts_chunks = !self.services.broadcast.inbound.is_full();
-        let now = self.view.now;
-        let neighbors = self.view.neighborhood().peers();
-        if let Some(from) =
-            self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
-        {
-            self.lifecycle.connectivity.on_heard(&self.view);
-            while let Some(frame) = self.transport.poll_frame(now, from) {
-                self.receive(from, frame);
-            }
-        } else if let Some(reason) = self.last_dropped() {
-            self.lifecycle.on_dropped(&self.view, &mut self.transport, reason);
-            self.check_entropy(source, reason);
-        }
-        self.drain_transport();
-        self.continue_placements();
-        self.continue_lifecycle();
+        let frame = self.open_datagram(source, datagram);
+        self.receive_datagram(source, frame);
     }
 
     /// Fires the timers that have expired. An early call is harmless.
@@ -149,6 +133,37 @@ impl Endpoint {
         let crossing = transmits.lengths().filter(|(to, _)| self.view.is_in_another_zone(*to));
         self.metrics.cross_zone_bytes += crossing.map(|(_, length)| length as u64).sum::<u64>();
         has_any
+    }
+
+    /// Like [`handle_datagram`](Self::handle_datagram) for each of the datagrams that the socket has
+    /// received together, but faster. Calls `on_dropped` for each invalid one. Shared with the tokio
+    /// adapter; not part of the public API.
+    #[doc(hidden)]
+    pub fn handle_datagrams(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        datagrams: &mut dyn ExactSizeIterator<Item = &mut [u8]>,
+        on_dropped: &mut dyn FnMut(Dropped),
+    ) {
+        if self.is_closed() {
+            return;
+        }
+        self.check_time(now);
+        self.advance(now);
+        while let Some(datagram) = datagrams.next().filter(|_| !self.is_closed()) {
+            let frame = self.open_datagram(source, datagram);
+            if frame.is_some_and(|(source, frame)| self.transport.extend_run(source, frame)) {
+                continue;
+            }
+            self.receive_run();
+            self.receive_datagram(source, frame);
+            self.last_dropped().into_iter().for_each(&mut *on_dropped);
+            if datagrams.len() > 0 {
+                self.transport.begin_run();
+            }
+        }
+        self.receive_run();
     }
 
     /// Whether so much output is queued that the caller should transmit before it passes more

@@ -87,6 +87,57 @@ pub(crate) struct Chunk {
     pub(crate) content: Content,
 }
 
+/// All but the payload of a packet that carries one chunk of whole messages, and nothing else.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Head {
+    serial: u64,
+    number: u64,
+    floor: u64,
+    length: usize,
+}
+
+impl Head {
+    /// The head of this packet without its acknowledgement. `None` unless the packet carries one
+    /// chunk of whole messages.
+    pub(crate) fn of(packet: &Packet) -> Option<Self> {
+        let Data { number, floor, span, ref chunk } = *packet.data.as_ref()?;
+        let head = Self { serial: packet.serial?, number, floor, length: chunk.content.len() };
+        (span == 1 && chunk.is_first && chunk.is_last).then_some(head)
+    }
+
+    /// The head of the following packet in a burst of equally long chunks.
+    pub(crate) fn next(self) -> Self {
+        Self { serial: self.serial + 1, number: self.number + 1, ..self }
+    }
+
+    pub(crate) fn number(self) -> u64 {
+        self.number
+    }
+
+    /// The length of the payload, in bytes.
+    pub(crate) fn length(self) -> usize {
+        self.length
+    }
+
+    /// Writes the same bytes as [`Packet::encode_head`].
+    pub(crate) fn encode(self, frame: &mut Writer<'_>) {
+        frame.byte(2 | 4);
+        frame.number(self.serial);
+        frame.number(self.number);
+        frame.number(self.number - self.floor);
+        frame.byte(1 | 2);
+        frame.number(self.length as u64);
+    }
+
+    /// The bundle of `span` chunks of which this packet's is the last.
+    pub(crate) fn bundle(self, span: u8, chunks: Bytes) -> Packet {
+        let number = self.number + 1 - u64::from(span);
+        let chunk = Chunk { is_first: true, is_last: true, content: chunks.into() };
+        let data = Data { number, floor: self.floor, span, chunk };
+        Packet { serial: Some(self.serial), data: Some(data), ..Packet::default() }
+    }
+}
+
 impl Chunk {
     /// The chunk's approximate size on the wire and in memory, including IP, UDP and frame headers.
     pub(crate) fn size(&self) -> usize {

@@ -40,6 +40,11 @@ impl Receiver {
         self.buffer.receive(data, may_wait, deliver);
     }
 
+    /// Whether this chunk would be delivered at once.
+    pub(crate) fn expects(&self, number: u64) -> bool {
+        self.buffer.is_next(number)
+    }
+
     pub(crate) fn buffered(&self) -> usize {
         self.buffer.buffered()
     }
