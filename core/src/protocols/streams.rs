@@ -249,6 +249,9 @@ impl<P: Peer> Streams<P> {
             context.notify(Notice::Has { origin, first: 0, next, key });
         }
         let size = self.settings.part();
+        // A burst stays batched until the next tick. Each acknowledgement would otherwise release
+        // a series of nearly empty segments.
+        let is_in_burst = !self.draft.is_empty();
         if self.draft.len() + LENGTH + message.len() > size {
             self.send_draft(context);
         }
@@ -259,7 +262,7 @@ impl<P: Peer> Streams<P> {
             }
         } else {
             append(&mut self.draft, message);
-            if !self.ticking || self.has_few_in_flight() {
+            if !self.ticking || !is_in_burst && self.has_few_in_flight() {
                 self.send_draft(context);
             }
         }

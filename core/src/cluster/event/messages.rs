@@ -66,6 +66,7 @@ impl Messages {
     }
 
     /// Removes the first message, and returns its sequence number and payload.
+    #[inline]
     fn pop(&mut self) -> Option<(u64, Bytes)> {
         let sequence = self.sequences.next()?;
         if self.sequences.is_empty() {
@@ -83,6 +84,7 @@ impl Messages {
 impl Iterator for Messages {
     type Item = Event;
 
+    #[inline]
     fn next(&mut self) -> Option<Event> {
         let (sequence, payload) = self.pop()?;
         Some(Event::Message { from: self.from.clone(), sequence, payload })

@@ -89,6 +89,7 @@ impl EventQueue {
     }
 
     /// The next event.
+    #[inline]
     pub fn pop(&mut self) -> Option<Event> {
         if self.lagged > 0 {
             return Some(Event::Lagged(mem::take(&mut self.lagged)));
@@ -110,6 +111,7 @@ impl EventQueue {
         Some(messages)
     }
 
+    #[inline]
     fn oldest(&mut self) -> Option<Event> {
         if let Entry::Messages(messages) = self.entries.front_mut()? {
             self.bytes -= size_of_messages(messages, self.is_small);
