@@ -274,7 +274,7 @@ impl Transport {
     }
 
     /// Adds the frame of a datagram to the run, and returns whether it fits there.
-    pub(crate) fn extend_run(&mut self, source: SocketAddr, frame: &[u8]) -> bool {
+    pub(crate) fn extend_run(&mut self, source: SocketPeer, frame: &[u8]) -> bool {
         let fits = self.run.extend(source, frame);
         if fits {
             self.datagrams.count_accepted();

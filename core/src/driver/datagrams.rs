@@ -290,17 +290,18 @@ impl Datagrams {
     ) -> Option<(SocketPeer, M)> {
         let (source, frame) = self.extract(now, neighbors, source, datagram)?;
         let frame = self.copy(frame);
-        self.accept(now, source, &frame)
+        self.accept(now, source.address(), &frame)
     }
 
-    /// The first half of `receive`: decrypts a datagram, and returns its source and its frame.
+    /// The first half of `receive`: decrypts a datagram, and returns its sender as a contact, and its
+    /// frame.
     pub(crate) fn extract<'a>(
         &mut self,
         now: Duration,
         neighbors: &[SocketPeer],
         source: SocketAddr,
         datagram: &'a mut [u8],
-    ) -> Option<(SocketAddr, &'a [u8])> {
+    ) -> Option<(SocketPeer, &'a [u8])> {
         self.age_sessions(now);
         self.dropped = None;
         let (source, opened) = match Arrival::read(source, datagram) {
@@ -308,10 +309,10 @@ impl Datagrams {
                 let opened = self.open(now, &arrival, &mut datagram[start..]);
                 let shift = |frame: Range<usize>| start + frame.start..start + frame.end;
                 // Only an accepted datagram is known to come from the address in its envelope.
-                let sender = if opened.is_ok() { arrival.sender().address() } else { source };
+                let sender = if opened.is_ok() { arrival.sender() } else { arrival.source };
                 (sender, opened.map(|frame| frame.map(shift)))
             }
-            Err(error) => (source, Err(error.into())),
+            Err(error) => (SocketPeer::contact(source), Err(error.into())),
         };
         let Some(opened) = opened.transpose() else {
             self.counters.incoming.greetings += 1;
@@ -319,12 +320,13 @@ impl Datagrams {
         };
         self.counters.incoming.datagrams += 1;
         self.counters.incoming.bytes += datagram.len() as u64;
-        let frame = opened.map_err(|why| self.reject(now, source, Dropped::Session(why))).ok()?;
+        let frame =
+            opened.map_err(|why| self.reject(now, source.address(), Dropped::Session(why))).ok()?;
         let frame = &mut datagram[frame];
         if self.is_encrypted() && frame.starts_with(&KEY_MAGIC) {
             frame[..MAGIC.len()].copy_from_slice(&MAGIC);
             let (from, frame) =
-                self.admit(now, self.gate, source, &Bytes::copy_from_slice(frame))?;
+                self.admit(now, self.gate, source.address(), &Bytes::copy_from_slice(frame))?;
             self.with_keys(now, neighbors, |keys| keys.handle_frame(from, frame));
             return None;
         }

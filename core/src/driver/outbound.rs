@@ -19,6 +19,8 @@ pub(super) struct Outbound {
     loss: Lossy,
     message: Vec<u8>,
     header: Vec<u8>,
+    /// The addressee in `header`, which consecutive frames often share.
+    addressee: Option<Epoch>,
     pub(super) queue: TransmitQueue,
     /// The number of queued frames that exceeded `max_datagram`.
     pub(super) large_frames: u64,
@@ -34,6 +36,7 @@ impl Outbound {
             loss: Lossy::new(config.loss),
             message: Vec::new(),
             header: Vec::new(),
+            addressee: None,
             queue: TransmitQueue::default(),
             large_frames: 0,
         }
@@ -57,7 +60,10 @@ impl Outbound {
 
     /// Begins a message.
     pub(super) fn begin(&mut self, magic: [u8; 2]) -> Writer<'_> {
-        self.sender[..magic.len()].copy_from_slice(&magic);
+        if !self.sender.starts_with(&magic) {
+            self.sender[..magic.len()].copy_from_slice(&magic);
+            self.addressee = None;
+        }
         self.message.clear();
         Writer::new(&mut self.message)
     }
@@ -162,8 +168,10 @@ impl Outbound {
     }
 
     fn write_header(&mut self, to: Epoch) {
-        self.header.clone_from(&self.sender);
-        encode_addressee(to, &mut self.header);
+        if self.addressee.replace(to) != Some(to) {
+            self.header.clone_from(&self.sender);
+            encode_addressee(to, &mut self.header);
+        }
     }
 }
 

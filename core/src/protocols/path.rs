@@ -205,16 +205,24 @@ impl<T: Copy + Default> SendBuffer<T> {
         }
         let slots = (WINDOW as usize - self.flight.len()).min(MAX_SPAN.into());
         let chunk = self.cut(capacity.min(slots * limit), encode);
-        let span = chunk.content.len().div_ceil(limit).max(1) as u8;
-        let data = Data { number: self.next_number(), floor: self.floor, span, chunk };
-        let state = State::InFlight;
-        let serial = self.serial;
-        for Data { chunk, .. } in data.clone().split() {
-            self.in_flight += chunk.size();
-            self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
+        let mut data = Data { number: self.next_number(), floor: self.floor, span: 1, chunk };
+        if data.length() <= limit {
+            self.keep(data.chunk.clone(), at);
+        } else {
+            data.span = data.length().div_ceil(limit) as u8;
+            data.clone().split().for_each(|it| self.keep(it.chunk, at));
         }
         debug_assert!(self.flight.len() as u64 <= WINDOW);
         self.with_serial(Some(data))
+    }
+
+    /// Keeps a new chunk of the next transmission until it is acknowledged.
+    #[inline]
+    fn keep(&mut self, chunk: Chunk, at: T) {
+        let state = State::InFlight;
+        let serial = self.serial;
+        self.in_flight += chunk.size();
+        self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
     }
 
     fn cut(&mut self, limit: usize, encode: impl FnOnce(u64, usize) -> Content) -> Chunk {

@@ -8,14 +8,13 @@
 //! Any other packet ends the run, and is handled as usual.
 
 use alloc::vec::Vec;
-use core::net::SocketAddr;
 
 use bytes::BytesMut;
 
 use super::frame::PATH;
-use crate::SocketPeer;
 use crate::protocols::path::{Head, Packet};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, Writer, encode_header};
+use crate::{Peer, SocketPeer};
 
 /// The most chunks in a run. Linux hands over at most 64 kB at once.
 const LONGEST: u8 = 64;
@@ -46,14 +45,14 @@ impl Run {
     }
 
     /// Appends the chunk of a frame if the frame is as predicted. Returns whether it was.
-    pub(super) fn extend(&mut self, source: SocketAddr, frame: &[u8]) -> bool {
+    pub(super) fn extend(&mut self, source: SocketPeer, frame: &[u8]) -> bool {
         let Some((from, latest)) = &mut self.latest else { return false };
         let next = latest.next();
         self.predicted.truncate(self.constant);
         next.encode(&mut Writer::new(&mut self.predicted));
         let Some(chunk) = frame.strip_prefix(&self.predicted[..]) else { return false };
-        let is_same_sender = SocketPeer::new(source, from.epoch()) == *from;
-        if !is_same_sender || chunk.len() != next.length() || self.count == LONGEST {
+        if !from.shares_place_with(&source) || chunk.len() != next.length() || self.count == LONGEST
+        {
             return false;
         }
         if self.count == 0 {
@@ -118,7 +117,8 @@ mod tests {
     fn a_burst_becomes_one_packet_of_limited_length() {
         let burst = burst();
         let mut run = run_behind(&burst[0]);
-        let joined = burst[1..].iter().take_while(|it| run.extend(peer(1).address(), &frame(it)));
+        let joined =
+            burst[1..].iter().take_while(|it| run.extend(peer(1).to_contact(), &frame(it)));
         assert_eq!(joined.count(), usize::from(LONGEST));
         let chunks = (1..=LONGEST).flat_map(|index| [index; LENGTH]).collect();
         let last = Head::of(&burst[usize::from(LONGEST)]).expect("it has a whole chunk");
@@ -130,7 +130,7 @@ mod tests {
     fn a_packet_that_differs_from_the_prediction_is_left_out() {
         let burst = burst();
         let mut run = run_behind(&burst[0]);
-        let source = peer(1).address();
+        let source = peer(1).to_contact();
         let next = frame(&burst[1]);
         for index in 0..next.len() - LENGTH {
             let mut changed = next.clone();
@@ -140,7 +140,7 @@ mod tests {
         assert!(!run.extend(source, &next[..next.len() - 1]));
         assert!(!run.extend(source, &[&next[..], &[0]].concat()));
         assert!(!run.extend(source, &frame(&burst[2])));
-        assert!(!run.extend(peer(3).address(), &next));
+        assert!(!run.extend(peer(3).to_contact(), &next));
         assert!(run.extend(source, &next));
     }
 }

@@ -33,7 +33,9 @@ pub(crate) fn exchange(now: Duration, mut ends: [(u16, &mut Transport); 2]) -> [
             if transmit.destination == peer(*to).address() {
                 let datagram = &mut transmit.contents.to_vec();
                 let opened = receiver.datagrams.extract(now, &[], peer(*from).address(), datagram);
-                opened.and_then(|(source, frame)| receiver.receive(now, source, frame, true));
+                opened.and_then(|(source, frame)| {
+                    receiver.receive(now, source.address(), frame, true)
+                });
                 arrived[1 - turn].extend(iter::from_fn(|| receiver.poll_frame(now, peer(*from))));
             }
             silent = 0;

@@ -78,12 +78,12 @@ impl Endpoint {
         result
     }
 
-    /// Decrypts a datagram. Returns its sender's address and its frame, if it has one.
+    /// Decrypts a datagram. Returns its sender as a contact and its frame, if it has one.
     pub(super) fn open_datagram<'a>(
         &mut self,
         source: SocketAddr,
         datagram: &'a mut [u8],
-    ) -> Option<(SocketAddr, &'a [u8])> {
+    ) -> Option<(SocketPeer, &'a [u8])> {
         let neighbors = self.view.neighborhood().peers();
         self.transport.datagrams.extract(self.view.now, neighbors, source, datagram)
     }
@@ -93,12 +93,14 @@ impl Endpoint {
     pub(super) fn receive_datagram(
         &mut self,
         source: SocketAddr,
-        frame: Option<(SocketAddr, &[u8])>,
+        frame: Option<(SocketPeer, &[u8])>,
     ) {
         self.adjust_flow();
         let now = self.view.now;
         let accepts_chunks = !self.services.broadcast.inbound.is_full();
-        let receive = |(sender, frame)| self.transport.receive(now, sender, frame, accepts_chunks);
+        let receive = |(sender, frame): (SocketPeer, _)| {
+            self.transport.receive(now, sender.address(), frame, accepts_chunks)
+        };
         if let Some(from) = frame.and_then(receive) {
             self.receive_frames(from);
         } else if let Some(reason) = self.last_dropped() {
