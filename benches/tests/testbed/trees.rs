@@ -94,6 +94,21 @@ fn single_messages_are_fast_again_after_a_burst() {
     }
 }
 
+/// A tree that enters each of these zones once has three hops.
+#[test]
+fn zones_add_no_hop_after_a_burst() {
+    let mut testbed = Testbed::of((0..3 * SIZE).map(zoned), ms(1), 1);
+    send(&mut testbed, 0..1, 1, 10, ms(2000));
+    let before = latencies(&mut testbed);
+    send(&mut testbed, 0..1, 200, 1000, ms(1));
+    testbed.run_for(ms(2000));
+    assert!(latencies(&mut testbed)[0] > before[0]);
+    testbed.run_for(ms(20_000));
+    send(&mut testbed, 0..1, 1, 10, ms(1000));
+    let after = latencies(&mut testbed);
+    assert!(after[0] <= before[0] && after[1] <= before[1], "{after:?}, not {before:?}");
+}
+
 #[test]
 fn the_tree_is_planned_again_after_the_crash_of_a_relay() {
     let mut transfer = Transfer::new(Service::Broadcast, SIZE, zoned, 1);

@@ -9,11 +9,14 @@
 //!   send(ASSIGN, parent) to each member, and again after half a gossip interval
 //! unless plans are postponed
 //!   if the stream has become busy, or is busy and the plan is outdated then Plan(FANOUT)
-//!   if the stream was busy, and its load has become light then Plan(FANOUT²)    ▷ Fewer hops
+//!   if the stream was busy, and its load has become light then Plan(FANOUT²), ignoring zones
 //! when a member joins or departs, or its fitness changes
 //!   the plan is outdated; postpone plans for CALM
 //!   if the fitness has changed within CALM of the latest plan then postpone them for HOLD
 //! ```
+//!
+//! The tree for a light load has as few hops as that of the flood. Entering each zone only once would
+//! add a hop, and save little.
 //!
 //! Members leave a slow or failed parent by themselves, within two seconds. A new plan undoes these
 //! repairs, and may choose another bad relay. So plans are rare, above all after a plan that has
@@ -146,12 +149,11 @@ impl Tree {
     }
 
     fn make_plan(&mut self, cx: &mut Cx<'_>, load: Load) {
-        let fanout = if load == Load::Busy { FANOUT } else { FANOUT * FANOUT };
         let plan = Plan {
             made_at: cx.now,
             load,
             members: cx.view.summary.live.clone(),
-            hops: self.route(cx, fanout).hops(fanout),
+            hops: self.route(cx, load).hops(fanout(load)),
             repeat_at: Some(cx.now + cx.view.config.gossip_interval / 2),
             expires_at: None,
         };
@@ -159,7 +161,7 @@ impl Tree {
     }
 
     /// The route through the members that accept a parent. It is empty if relays save too little.
-    fn route(&self, cx: &Cx<'_>, fanout: usize) -> Route<SocketPeer> {
+    fn route(&self, cx: &Cx<'_>, load: Load) -> Route<SocketPeer> {
         let view = cx.view;
         let members = view.neighbors().filter(|id| view.get(*id).is_some_and(accepts_parent));
         let mut members = Vec::from_iter(members.map(|id| (view.zone_of(id), id)));
@@ -168,9 +170,12 @@ impl Tree {
             return Route::default();
         }
         members.shuffle(&mut Xoshiro256PlusPlus::seed_from_u64(self.seed));
+        if load == Load::Light {
+            members.iter_mut().for_each(|(zone, _)| *zone = own);
+        }
         let distances = distances(cx, &members);
         let mut route = Route::new(own, members);
-        route.promote(fanout, |member| (self.fitness.rank(member), distances[member]));
+        route.promote(fanout(load), |member| (self.fitness.rank(member), distances[member]));
         route
     }
 
@@ -185,6 +190,10 @@ impl Tree {
             plan.expire_after(view, if is_new { HOLD } else { CALM });
         }
     }
+}
+
+fn fanout(load: Load) -> usize {
+    if load == Load::Busy { FANOUT } else { FANOUT * FANOUT }
 }
 
 fn accepts_parent(member: &Member) -> bool {
