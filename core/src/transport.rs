@@ -412,7 +412,7 @@ impl Transport {
             // Copy a short frame out of its bundle. The frame may wait in a service's queue, where
             // a slice would keep the whole bundle in memory.
             if self.has_bundle && bytes.len() < DEFAULT_MAX_DATAGRAM {
-                bytes = Bytes::copy_from_slice(&bytes);
+                bytes = self.datagrams.copy(&bytes);
             }
             match Frame::decode(&mut Reader::new(&bytes)) {
                 Ok(Frame::Path(_)) | Err(_) => self.garbled += 1,
