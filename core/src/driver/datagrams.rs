@@ -129,6 +129,11 @@ impl Datagrams {
         }
     }
 
+    /// Whether the node behind a virtual seed has not answered at the address that it advertises.
+    pub(crate) fn has_silent_backend(&self, seed: SocketPeer) -> bool {
+        self.sessions.has_silent_backend(seed)
+    }
+
     /// Ends the lookups of addresses that are no longer seeds.
     pub(crate) fn retain_lookups(&mut self, is_seed: impl Fn(&SocketPeer) -> bool) {
         self.sessions.retain_lookups(is_seed);
@@ -435,7 +440,7 @@ impl Datagrams {
     fn follow_lookup(&mut self, now: Duration, seed: SocketPeer, reply: LookupReply) {
         match reply {
             LookupReply::Node(node) => {
-                if node != seed {
+                if node != seed && !self.has_silent_backend(seed) {
                     self.counters.outgoing.unanswered += self.sessions.abandon(seed) as u64;
                 }
                 self.lookup_answer = Some((seed, node));

@@ -266,6 +266,21 @@ fn a_node_that_reaches_its_seed_only_at_a_second_address_joins_through_the_other
 }
 
 #[test]
+fn a_backend_that_is_silent_at_its_own_address_does_not_end_the_search_for_others() {
+    for mut network in Network::both(|_| 0) {
+        network.beside_second = Some((2, ipv4(0)));
+        network.add(ipv4, &[ipv4(9)], Config::default());
+        network.add(ipv4, &[], Config::default());
+        network.add_balanced(1);
+        network.pass(secs(5));
+        assert!(network.nodes[2].readiness().is_err());
+        network.pick = |_| 1;
+        network.pass(secs(3));
+        assert!(network.nodes[1].members().iter().any(|it| it.address() == ipv4(2)));
+    }
+}
+
+#[test]
 fn a_node_joins_members_of_the_other_address_family() {
     type Family = fn(usize) -> SocketAddr;
     let families: [[Family; 2]; 2] = [[ipv4, ipv6], [ipv6, ipv4]];

@@ -138,7 +138,8 @@ impl LifecycleView<'_> {
     /// Sends a frame of the life cycle or of the protocol stack.
     ///
     /// A member that asks a seed for its list first looks up which node answers there. A virtual
-    /// seed gets only the lookup, and the life cycle then asks that node directly.
+    /// seed gets only the lookup, and the life cycle then asks that node directly. If that node
+    /// stays silent at its advertised address, the seed gets the request, too.
     pub(crate) fn send(self, transport: &mut Transport, to: &[SocketPeer], frame: Frame) {
         let Self { view, machine, .. } = self;
         let is_fetch =
@@ -150,7 +151,9 @@ impl LifecycleView<'_> {
         for seed in to.iter().filter(|it| it.is_contact() && machine.seeds.contains(it)) {
             transport.datagrams.look_up(*seed, is_virtual(seed));
         }
-        let direct = Vec::from_iter(to.iter().copied().filter(|it| !is_virtual(it)));
+        let is_asked =
+            |it: &SocketPeer| !is_virtual(it) || transport.datagrams.has_silent_backend(*it);
+        let direct = Vec::from_iter(to.iter().copied().filter(is_asked));
         transport.send(view.now, &direct, frame);
     }
 

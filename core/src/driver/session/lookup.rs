@@ -6,17 +6,16 @@
 //!     send it a Hello in a mutual envelope, so that the reply comes in an envelope too
 //! on the Challenge for that Hello, or on the Hello itself:
 //!     report the address in its envelope, and send no Answer
-//!     if that address is not the seed's: abandon any handshake with the seed
-//! if a handshake with the reported address has timed out, and the seed names that address again:
-//!     report the seed's own address instead
+//!     if that address is neither the seed's nor silent: abandon any handshake with the seed
 //! ```
 //!
 //! A node avoids sessions with a virtual seed. The peer would have two sessions with this node, and
 //! would send in the wrong one. A balancer may also lead to another peer at any time.
 //!
-//! The last rule is for a seed that this node reaches only at its second address. The node then
-//! copies the member list there, and joins through the other members. The rule does not apply
-//! across address families: the node probably lacks the members' family, and would join only halfway.
+//! The exception is a seed whose advertised address is *silent*: a handshake with it has timed out.
+//! The node then also asks for the member list at the seed's address, and joins through the other
+//! members. The exception does not apply across address families, where the node probably lacks the
+//! members' family, and would join only halfway.
 //!
 //! The responder takes a lookup for an ordinary Hello, and keeps no state. The reported address is
 //! not authenticated, so it needs a handshake like any other address.
@@ -52,7 +51,7 @@ struct Backend {
 }
 
 pub(in crate::driver) enum LookupReply {
-    /// A node has answered, and is to be reached at this address. It may be this node itself.
+    /// The node with this advertised address has answered. It may be this node itself.
     Node(SocketPeer),
     Mismatch(Mismatch),
     /// Another copy of the lookup was answered before.
@@ -103,13 +102,25 @@ impl Sessions {
             },
             _ => return None,
         };
-        let was_answered = mem::replace(&mut self.lookups.get_mut(&seed)?.is_answered, true);
-        let reply = match reply {
-            _ if was_answered => LookupReply::Duplicate,
-            LookupReply::Node(node) => LookupReply::Node(self.choose_address(seed, node)?),
-            other => other,
-        };
+        let lookup = self.lookups.get_mut(&seed)?;
+        if mem::replace(&mut lookup.is_answered, true) {
+            return Some((seed, LookupReply::Duplicate));
+        }
+        if let LookupReply::Node(advertised) = reply
+            && lookup.backend.is_none_or(|it| it.advertised != advertised)
+        {
+            lookup.backend = Some(Backend { advertised, has_timed_out: false });
+        }
         Some((seed, reply))
+    }
+
+    /// Whether the node that has answered at this seed can be reached only there.
+    pub(in crate::driver) fn has_silent_backend(&self, seed: SocketPeer) -> bool {
+        let backend = self.lookups.get(&seed).and_then(|it| it.backend);
+        let Some(Backend { advertised, has_timed_out: true }) = backend else { return false };
+        let is_own = self.translation.address.map(SocketPeer::contact) == Some(advertised);
+        let is_same_family = seed.address().is_ipv4() == advertised.address().is_ipv4();
+        is_same_family && !is_own && !self.handshake.is_validated(advertised)
     }
 
     /// Notes that a handshake with `peer` has timed out.
@@ -126,19 +137,6 @@ impl Sessions {
         self.handshake.expire(peer);
         self.translation.forget_attempt(peer);
         self.backlog.take(peer, usize::MAX).len()
-    }
-
-    /// Records that a node with this advertised address has answered at `seed`. Returns the address
-    /// at which to talk to that node.
-    fn choose_address(&mut self, seed: SocketPeer, advertised: SocketPeer) -> Option<SocketPeer> {
-        let backend = &mut self.lookups.get_mut(&seed)?.backend;
-        let has_timed_out = backend
-            .is_some_and(|it| it.advertised == advertised && it.has_timed_out)
-            && !self.handshake.is_validated(advertised);
-        *backend = Some(Backend { advertised, has_timed_out });
-        let is_own = self.translation.address.map(SocketPeer::contact) == Some(advertised);
-        let is_same_family = seed.address().is_ipv4() == advertised.address().is_ipv4();
-        Some(if has_timed_out && is_same_family && !is_own { seed } else { advertised })
     }
 
     fn read_lookup_packet(

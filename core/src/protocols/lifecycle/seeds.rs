@@ -175,10 +175,7 @@ impl<P: Peer> Seeds<P> {
     ) {
         let view = context.neighborhood();
         if node == seed || !self.contains(&seed) {
-            // While the seed was virtual, a request for its list got no further than the lookup.
-            if self.backends.remove(&seed).is_some() {
-                context.send(Message::Fetch, &[seed]);
-            }
+            self.backends.remove(&seed);
         } else if view.is_oneself(&node) {
             if self.backend(&seed).is_none_or(|it| !view.knows(&it)) {
                 self.backends.insert(seed, node);
