@@ -149,6 +149,26 @@ fn a_relay_that_has_lagged_is_a_leaf_and_a_new_plan_that_lags_is_not_replaced_so
 }
 
 #[test]
+fn a_member_that_stays_slow_does_not_keep_the_tree_from_being_planned_again() {
+    let mut config = Config::default();
+    config.limits.store = 1 << 20;
+    config.limits.message = 128 << 10;
+    config.skip_lagging = true;
+    let mut testbed = Testbed::new(SIZE, &config, ms(1), 1);
+    let stream = |testbed: &mut Testbed, seconds: usize| {
+        send(testbed, 0..1, 150 * seconds, 1000, ms(1000) / 150)
+    };
+    stream(&mut testbed, 12);
+    let relay = children(&testbed, 0)[0];
+    testbed.impair(relay, Fault::Slow.impairment());
+    stream(&mut testbed, 8);
+    let repaired = tree(&testbed);
+    stream(&mut testbed, 12);
+    let changed = tree(&testbed).into_iter().zip(repaired).filter(|(now, before)| now != before);
+    assert!(changed.count() > 2, "only the slow member has moved");
+}
+
+#[test]
 fn a_distant_member_is_a_leaf() {
     let mut testbed = flooded();
     let distant = 1..SIZE / 2;

@@ -12,8 +12,9 @@
 //!   if parent is behind this node then repeat the WANT at the next tick
 //! ```
 //!
-//! A child asks its new parent for the segment that it needs next, so a move loses nothing. The new
-//! parent may be behind the child. It then rejects the `WANT` with a digest, until it has caught up.
+//! A child asks its new parent for the segment that it needs next, and the origin keeps that segment
+//! for as long as it waits for the child. The new parent may be behind the child. It then rejects the
+//! `WANT` with a digest, until it has caught up.
 //!
 //! An assignment binds a node only until that parent fails it. If some assignments are lost, old and new parents
 //! can form a cycle. The stream then stalls in that cycle, and its nodes [catch up](super::catching_up)

@@ -10,9 +10,9 @@
 //! unless plans are postponed
 //!   if the stream has become busy, or is busy and the plan is outdated then Plan(FANOUT)
 //!   if the stream was busy, and its load has become light then Plan(FANOUT²), ignoring zones
-//! when a member joins or departs, or its fitness changes
+//! when a member joins or departs, or a fit member becomes unfit
 //!   the plan is outdated; postpone plans for CALM
-//!   if the fitness has changed within CALM of the latest plan then postpone them for HOLD
+//!   if it has become unfit within CALM of the latest plan then postpone them for HOLD
 //! ```
 //!
 //! The tree for a light load has as few hops as that of the flood. Entering each zone only once would
@@ -185,7 +185,10 @@ impl Tree {
             let (sent, acknowledged) = view.streams().progress_of(&member)?;
             Some(Progress { member, relay, sent, acknowledged })
         };
-        if self.fitness.judge(&Vec::from_iter(plan.hops.iter().filter_map(progress))) {
+        let demoted = self.fitness.demoted();
+        self.fitness.judge(&Vec::from_iter(plan.hops.iter().filter_map(progress)));
+        // A member that is known to be slow must not postpone plans for as long as it lags.
+        if self.fitness.demoted().keys().any(|member| !demoted.contains_key(member)) {
             let is_new = view.now < plan.made_at + view.config.gossip_interval * CALM;
             plan.expire_after(view, if is_new { HOLD } else { CALM });
         }
