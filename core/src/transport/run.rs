@@ -5,7 +5,8 @@
 //! matches the prediction is not decoded: its chunk is appended to the *run*. The path then handles
 //! the whole run as one packet, like a bundle that the sender has joined.
 //!
-//! Any other packet ends the run, and is handled as usual.
+//! Any other packet ends the run, and is handled as usual. As in a bundle, a malformed message makes
+//! the node drop the rest of the run, which it counts as garbled.
 
 use alloc::vec::Vec;
 

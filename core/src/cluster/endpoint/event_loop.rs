@@ -159,7 +159,7 @@ impl Endpoint {
             self.receive_run();
             self.receive_datagram(source, frame);
             self.last_dropped().into_iter().for_each(&mut *on_dropped);
-            if datagrams.len() > 0 {
+            if frame.is_some() && datagrams.len() > 0 {
                 self.transport.begin_run();
             }
         }

@@ -29,8 +29,8 @@ const BLOCK: usize = 16;
 /// The size of a slab, in bytes.
 const SLAB: usize = 16 << 10;
 
-/// A queue begins to use slabs at this number of segments, and stops at half of it. At most two
-/// slabs are partly used, which is little beside that many segments.
+/// A queue begins to use slabs at this number of segments, and stops at half of it. Normally only
+/// two slabs are partly used, which is little beside that many segments.
 const LONG: usize = 256;
 
 /// A queue of segments, oldest first. Equality and serialisation ignore the memory layout.
