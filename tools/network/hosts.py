@@ -40,6 +40,8 @@ class Host:
 
     def __init__(self, cleanup: ExitStack) -> None:
         self.cleanup, self.name = cleanup, f"rumormill-{os.getpid()}-{next(NUMBERS)}"
+        self.command = str(COMMAND)
+        """The program of the host's node, and of its subcommands."""
         self.folder = Path(cleanup.enter_context(TemporaryDirectory()))
         subprocess.run(["ip", "netns", "add", self.name], check=True)
         cleanup.callback(subprocess.run, ["ip", "netns", "del", self.name], check=True)
@@ -54,12 +56,12 @@ class Host:
 
     def call(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         """Runs a subcommand to its end."""
-        line = [*self.inside, str(COMMAND), *arguments]
+        line = [*self.inside, self.command, *arguments]
         return subprocess.run(line, input="", capture_output=True, text=True, timeout=PATIENCE)
 
     def start(self, flags: str, probe_ms: int = 300) -> subprocess.Popen[bytes]:
         """Starts the host's node."""
-        return self.spawn("out", str(COMMAND), "run", f"--upkeep-ms={probe_ms}", *flags.split())
+        return self.spawn("out", self.command, "run", f"--upkeep-ms={probe_ms}", *flags.split())
 
     def spawn(self, output: str, *command: str) -> subprocess.Popen[bytes]:
         """Starts a program that prints to this file of the folder, and ends with the test."""
@@ -95,7 +97,12 @@ class Host:
 
 def network(cleanup: ExitStack, size: int) -> list[Host]:
     """Hosts with the addresses 10.9.0.1, ... on `eth0`, behind one switch."""
-    switch, hosts = Host(cleanup), [Host(cleanup) for _ in range(size)]
+    return behind(Host(cleanup), size)
+
+
+def behind(switch: Host, size: int) -> list[Host]:
+    """The hosts of a `network`, on the ports p1, ... of this switch."""
+    hosts = [Host(switch.cleanup) for _ in range(size)]
     switch.shell("ip link add br0 type bridge; ip link set br0 up")
     for number, host in enumerate(hosts, 1):
         switch.shell(f"""
