@@ -112,7 +112,8 @@ fn lock_file(directory: &Path) -> io::Result<(File, Identity)> {
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder.recursive(true).create(directory)?;
     // Windows cannot lock a file that is open only for appending.
-    let file = File::options().create(true).read(true).append(true).open(directory.join(LOCK))?;
+    let file =
+        File::options().create(true).write(true).truncate(false).open(directory.join(LOCK))?;
     let identity = FileInfo::of(&file)?.identity;
     Ok((file, identity))
 }
