@@ -70,6 +70,30 @@ fn a_subscriber_with_a_busy_uplink_is_not_skipped() {
     assert!(stress(&["--seed=59751", "--runs=1"]).contains("no violation"));
 }
 
+/// In this seed, a replica lags behind a relay with a slow uplink, and begins to fetch from that relay.
+#[test]
+fn a_lagging_replica_leaves_a_slow_source() {
+    assert!(stress(&["--seed=2459", "--runs=1"]).contains("no violation"));
+}
+
+/// In this seed, a replica lags behind a relay with a slow downlink, which has its zone's first turn to fetch.
+#[test]
+fn a_lagging_replica_does_not_wait_for_the_turn_of_a_slow_member() {
+    assert!(stress(&["--seed=6539", "--runs=1"]).contains("no violation"));
+}
+
+/// In this seed, the relay of a zone crashes, and random digests do not lead to the zone's complete replicas.
+#[test]
+fn a_lagging_replica_looks_for_a_source_in_its_zone() {
+    assert!(stress(&["--seed=9679", "--runs=1"]).contains("no violation"));
+}
+
+/// In this seed, the relay of a zone has a slow uplink, and keeps its place because all its children lag.
+#[test]
+fn a_zone_catches_up_around_its_slow_relay() {
+    assert!(stress(&["--seed=7939", "--runs=1"]).contains("no violation"));
+}
+
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {

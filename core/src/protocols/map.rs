@@ -467,6 +467,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
             Request::Expect(writer, watermark) => self.expect(writer, watermark),
             Request::Progress => self.prolong_pass(),
             Request::Window(queries) => self.set_window(queries),
+            Request::Switch(peer) => self.switch_source(context, peer),
             Request::Overflow => self.on_overflow(),
             Request::Route(route) => self.relaying.route = route,
         }

@@ -394,6 +394,10 @@ impl MapService {
             return;
         }
         self.request(cx, Request::Expect(from, watermark));
+        let repair = self.lagging.on_poll(cx.view, &self.protocol.machine, from, watermark);
+        if let Some(request) = repair {
+            self.request(cx, request);
+        }
         if !is_survey {
             self.succession.on_busy_writer(cx.now);
         }

@@ -319,6 +319,17 @@ impl<P: Peer> Map<P> {
         self.pass.iter_mut().for_each(|pass| pass.waited = 0);
     }
 
+    /// Replaces any pass in progress by a new one. The staged dots are dropped, since `peer` may lack
+    /// their entries. No digest has said that `peer` is synchronised, so the pass does not assume so.
+    pub(super) fn switch_source(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+        if let Some(former) = self.pass.take() {
+            context.notify(Notice::Compared { with: former.peer, result: Comparison::Incomplete });
+        }
+        if !self.is_busy() {
+            self.pull(context, peer, false);
+        }
+    }
+
     /// Counts a period, and ends a pass that has timed out.
     pub(super) fn time_pass(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(pass) = self.pass.take_if(|pass| pass.waited >= self.settings.timeout) {

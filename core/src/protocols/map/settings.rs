@@ -153,6 +153,9 @@ pub enum Request<P: Peer> {
     /// run 0.1.5 or later.
     #[doc(hidden)]
     Window(u8),
+    /// Gives up any pass in progress, and begins a pass with this peer.
+    #[doc(hidden)]
+    Switch(P),
 }
 
 /// What the map reports to the application.
@@ -186,7 +189,7 @@ pub enum Comparison {
     Equal,
     /// A pass has merged every entry that the other replica had when the pass began.
     Repaired,
-    /// A pass has timed out, or has met entries that did not fit.
+    /// A pass has timed out, was given up, or has met entries that did not fit.
     Incomplete,
 }
 

@@ -48,6 +48,8 @@ pub(super) fn suites() -> Vec<Suite> {
                         one message is lost, and one is duplicated";
     let pipelined_about = "the map: a node copies four keys with up to three queries in flight, while \
                            one key is deleted; one message is lost, and one is duplicated; one pass";
+    let switched_about = "the map: a node copies a replica, and switches at any time to a source that \
+                          lacks one of the keys; up to two passes";
     let full_about = "the map: one of two replicas is full, and both have writes; up to four \
                       passes, in rounds";
     let overflow_about = "the map: both of two nodes write; a message is lost, and one node reports at any \
@@ -110,6 +112,8 @@ pub(super) fn suites() -> Vec<Suite> {
             pipelined::<Seeded>,
             &[("finishes_with_queries_in_flight", KEPT), ("forgets_the_last_part", KEPT)],
         ),
+        Suite::new("map-switched-3", switched_about, switched::<Machine>)
+            .with_bugs(switched::<Seeded>, &[("resumes_a_pass_with_another_source", KEPT)]),
         Suite::new("map-full-2", full_about, full::<Machine>).with_bugs(
             full::<Seeded>,
             &[
@@ -248,6 +252,17 @@ fn pipelined<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case.setting.faults.loss = Fault::AtMost(1);
     case.setting.faults.duplication = Fault::AtMost(1);
     stop_after(1, &mut case);
+    case
+}
+
+/// Node 1 begins a pass with node 0, and may give it up for a pass with node 2.
+fn switched<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let disks = [origin().written(0xb, &[put("b")]), Disk::blank(), origin()];
+    let mut case = case(&disks, &settings(), SAFETY);
+    case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
+    case.setting.first_requests = vec![(ModelPeer(0), Request::Compare(ModelPeer(1)))];
+    case.setting.requests = vec![(ModelPeer(1), Request::Switch(ModelPeer(2)))];
+    stop_after(2, &mut case);
     case
 }
 

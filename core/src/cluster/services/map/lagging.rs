@@ -6,25 +6,50 @@
 //!   the other, so that most of them can copy from a neighbour instead.
 //! - The missing writes may be lost together with their writer. The node stops waiting for such
 //!   writes if it reaches its cluster, but finds no complete replica.
+//!
+//! The cause of a lag may also be a degraded relay, which must not hold up the repair, too. A *gap*
+//! suggests so: the writer's new writes arrive in time, but older ones are missing. A relay into
+//! another zone leaves no gap, since it keeps its place while all its children lag.
+//!
+//! ```text
+//! on a poll that shows a gap, or a lasting lag behind a writer of another zone
+//!   if the source of the pass is late, or this node is second in its zone and finds no source then
+//!     if this node is first or second in its zone, or may fetch from the writer's zone then
+//!       switch to the writer, unless that is the late source
+//!     else switch to the next member of the zone
+//!   else compare with the next member of the zone  ▷ Random digests rarely come from the own zone
+//! ```
 
 use super::Machine;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::protocols::map::{Message, Request};
+use crate::protocols::map::unstable::Watermark;
+use crate::protocols::map::{Dot, Message, Request};
 
 /// The number of the map's periods for which an answer may be on its way. A value of the maximum
 /// size takes a minute at 140 kbit/s.
 const LONGEST_ANSWER: u32 = 60;
 
+/// The number of periods without an answer after which a source is late. Each switch doubles it.
+const LATE: u32 = 2;
+
+/// The most switches of the source in one lag. The slow link may be the node's own after all, and
+/// each switch then wastes an answer on it.
+const SWITCHES: u32 = 3;
+
 /// The number of periods between the turns of two members of a zone.
 const TURN: u32 = 10;
+
+/// The number of periods after which the second member of a zone fetches from the writer.
+/// The later members keep their turns, since they can copy from the second.
+const SECOND_TURN: u32 = 4;
 
 /// The number of periods after which a complete replica would have been found. A node exchanges
 /// about two digests in each period.
 const SEARCH: u32 = 10;
 
-/// The counts are in periods of the map, and restart when the lag ends.
+/// Durations are in periods of the map. All fields restart when the lag ends.
 #[derive(Default)]
 pub(super) struct Lagging {
     duration: u32,
@@ -32,6 +57,14 @@ pub(super) struct Lagging {
     unanswered: u32,
     /// How long the node has not heard of a complete replica.
     searched: u32,
+    /// How often the node has turned to a member of its zone.
+    asked: u32,
+    /// How often the node has switched its source.
+    switches: u32,
+    /// The latest source that was late.
+    late_source: Option<SocketPeer>,
+    /// The source that the latest switch has chosen.
+    substitute: Option<SocketPeer>,
 }
 
 impl Lagging {
@@ -45,8 +78,9 @@ impl Lagging {
             *self = Self::default();
             return [None, None];
         }
-        let is_searching =
-            map.is_synchronized() && !map.has_complete_source() && cx.lifecycle.freshness().is_ok();
+        let is_substituting = self.substitute.is_some() && map.source() == self.substitute;
+        let has_source = map.has_complete_source() || is_substituting;
+        let is_searching = map.is_synchronized() && !has_source && cx.lifecycle.freshness().is_ok();
         self.duration += 1;
         self.searched = if is_searching { self.searched + 1 } else { 0 };
         self.unanswered = if map.source().is_some() { self.unanswered + 1 } else { 0 };
@@ -61,6 +95,59 @@ impl Lagging {
             is_progressing.then_some(Request::Progress),
             (self.searched > SEARCH).then_some(Request::Synchronized),
         ]
+    }
+
+    /// Looks for a source after a poll of `writer`, and returns the request for that.
+    pub(super) fn on_poll(
+        &mut self,
+        view: &NodeView,
+        map: &Machine,
+        writer: SocketPeer,
+        watermark: Watermark,
+    ) -> Option<Request<SocketPeer>> {
+        if !self.suspects_relay(view, map, writer, watermark) {
+            return None;
+        }
+        let source = map.source();
+        if !self.is_held_up(view, source) {
+            return Some(Request::Compare(self.next_in_zone(view).unwrap_or(writer)));
+        }
+        self.late_source = source.or(self.late_source);
+        let may_ask_writer = position_in_zone(view) <= 1 || self.may_fetch_from(view, writer);
+        let substitute = match may_ask_writer && source != Some(writer) {
+            true => writer,
+            false => self.next_in_zone(view)?,
+        };
+        self.substitute = Some(substitute);
+        self.switches += 1;
+        self.unanswered = 0;
+        Some(Request::Switch(substitute))
+    }
+
+    /// Whether the replica lags behind `writer`, and a relay may be the cause.
+    fn suspects_relay(
+        &self,
+        view: &NodeView,
+        map: &Machine,
+        writer: SocketPeer,
+        watermark: Watermark,
+    ) -> bool {
+        let seen = map.replica().seen();
+        if !map.is_synchronized() || seen.prefix(watermark.writer) >= watermark.due {
+            return false;
+        }
+        let has_gap = seen.contains(Dot { writer: watermark.writer, counter: watermark.due - 1 });
+        let is_remote = view.zone_of(writer) != view.zone_of(view.id());
+        has_gap || is_remote && self.duration >= LATE
+    }
+
+    /// Whether the node has waited long enough for the `source` of its pass, or for any source.
+    fn is_held_up(&self, view: &NodeView, source: Option<SocketPeer>) -> bool {
+        let is_overdue = match source {
+            Some(_) => self.unanswered >= LATE << self.switches,
+            None => self.duration >= SECOND_TURN && position_in_zone(view) == 1,
+        };
+        is_overdue && self.switches < SWITCHES
     }
 
     /// Notes a message that arrives while the replica lags, and returns whether to handle it.
@@ -80,8 +167,25 @@ impl Lagging {
     }
 
     fn may_fetch_from(&self, view: &NodeView, source: SocketPeer) -> bool {
-        let zone = view.zone_of(view.id());
-        let earlier = view.neighbors().filter(|id| *id < view.id() && view.zone_of(*id) == zone);
-        view.zone_of(source) == zone || self.duration >= TURN * earlier.count() as u32
+        let is_near = view.zone_of(source) == view.zone_of(view.id());
+        is_near || self.substitute == Some(source) || self.duration >= TURN * position_in_zone(view)
     }
+
+    /// Goes round the zone. Each member begins at another place, which spreads the load.
+    fn next_in_zone(&mut self, view: &NodeView) -> Option<SocketPeer> {
+        self.asked = self.asked.wrapping_add(1);
+        let index = self.asked.wrapping_add(position_in_zone(view)) as usize;
+        let members = || others_in_zone(view).filter(|id| Some(*id) != self.late_source);
+        members().nth(index.checked_rem(members().count())?)
+    }
+}
+
+fn others_in_zone(view: &NodeView) -> impl Iterator<Item = SocketPeer> {
+    let zone = view.zone_of(view.id());
+    view.neighbors().filter(move |id| view.zone_of(*id) == zone)
+}
+
+/// The number of members in this node's zone whose turn comes earlier.
+fn position_in_zone(view: &NodeView) -> u32 {
+    others_in_zone(view).filter(|id| *id < view.id()).count() as u32
 }

@@ -111,7 +111,8 @@ pub struct MapStatus {
     pub changes: u64,
     /// The completed passes of anti-entropy.
     pub repairs: u64,
-    /// The anti-entropy passes that timed out, or received entries that exceeded the capacity.
+    /// The anti-entropy passes that timed out, left a slow source, or received entries that exceeded
+    /// the capacity.
     pub incomplete_repairs: u64,
     /// The bytes, including values, that this node has sent for anti-entropy, whichever side
     /// started the pass.

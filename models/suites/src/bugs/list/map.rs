@@ -132,6 +132,15 @@ pub(super) const BUGS: &[Bug] = &[
             self.ask(context, pass);",
     },
     Bug {
+        name: "resumes_a_pass_with_another_source",
+        thought: "the new source can continue where the former one has stopped",
+        file: PASS,
+        right: "context.notify(Notice::Compared { with: former.peer, result: Comparison::Incomplete });",
+        wrong: "let mut pass = Pass { peer, ..former };
+            pass.pipeline.todo = pass.pipeline.asked.drain(..).flatten().collect();
+            self.ask(context, pass);",
+    },
+    Bug {
         name: "ignores_the_query_number",
         thought: "with one query in flight, any answer is the answer to it",
         file: PASS,
