@@ -94,6 +94,12 @@ fn a_zone_catches_up_around_its_slow_relay() {
     assert!(stress(&["--seed=7939", "--runs=1"]).contains("no violation"));
 }
 
+/// In this seed, a node of a minority first marks its answers when the partition has just healed.
+#[test]
+fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
+    assert!(stress(&["--seed=3098", "--runs=1"]).contains("no violation"));
+}
+
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {

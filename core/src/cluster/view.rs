@@ -235,6 +235,16 @@ impl NodeView {
         self.system_time = time;
     }
 
+    /// The failed member that this notice brings back, if any. Ask before applying the notice.
+    pub(super) fn returned_member(
+        &self,
+        notice: &membership::Notice<SocketPeer>,
+    ) -> Option<SocketPeer> {
+        use membership::Notice::{Joined, Recovered};
+        let (Joined(id) | Recovered(id)) = *notice else { return None };
+        (self.get(id)?.state == MemberState::Failed).then_some(id)
+    }
+
     /// Applies a notice of the member list, and emits its event. Returns the member that has
     /// changed, if any.
     pub(super) fn on_list_notice(

@@ -306,9 +306,13 @@ impl Endpoint {
         let mut changed = None;
         match notice {
             List(notice) => {
+                let returned = view.returned_member(&notice);
                 changed = view.on_list_notice(events, &notice);
                 lifecycle.on_list_notice(view, transport, events, &notice);
                 self.roll_call.on_list_notice(view, transport, &notice);
+                if let Some(id) = returned {
+                    self.services.map.on_returned(lifecycle.with_view(view), id);
+                }
             }
             Overlay(partial_view::Notice::Overlay(notice)) => {
                 changed = view.on_overlay_notice(events, metrics, notice)

@@ -253,6 +253,10 @@ impl MapService {
         self.recovery.detect(lifecycle, self.machine().source().is_some());
     }
 
+    pub(crate) fn on_returned(&mut self, lifecycle: LifecycleView<'_>, member: SocketPeer) {
+        self.recovery.on_returned(lifecycle, member, self.machine().source().is_some());
+    }
+
     /// Passes the result of `freshness` to the watches that report it.
     fn update_freshness(&mut self, lifecycle: LifecycleView<'_>) {
         if self.watches.reports_freshness() {

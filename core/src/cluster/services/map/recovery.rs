@@ -41,6 +41,22 @@ impl Recovery {
         }
     }
 
+    /// Notices an outage at its end: a failed member returns while the node repairs its member list.
+    /// The node is stale during that repair, and must not turn fresh without the member's writes.
+    pub(super) fn on_returned(
+        &mut self,
+        lifecycle: LifecycleView<'_>,
+        member: SocketPeer,
+        is_repairing: bool,
+    ) {
+        let is_rejoining = !lifecycle.has_joined() && !lifecycle.is_unjoined();
+        if !self.is_needed && is_rejoining {
+            self.note_outage(lifecycle.view, is_repairing);
+            // The suspects may be on this side, since the other side now spreads its suspicions.
+            self.unreached = BTreeSet::from([member]);
+        }
+    }
+
     /// Returns the next member to compare with, once the outage is over.
     pub(super) fn review(
         &mut self,
