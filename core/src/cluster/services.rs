@@ -175,7 +175,7 @@ impl Services {
         let publications = self.topics.unflushed.clone();
         let shards = self.placements.unflushed.clone();
         let unstored_shards = self.placements.unstored.clone();
-        let replicas = self.map.incomplete.clone();
+        let replicas = self.map.incomplete();
         Some(Unflushed { writes, replicas, publications, shards, unstored_shards })
             .filter(|it| *it != Unflushed::default())
     }

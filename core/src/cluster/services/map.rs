@@ -35,6 +35,7 @@ mod owners;
 mod pacing;
 mod polling;
 mod reading;
+mod receiving;
 mod recovery;
 mod returning;
 mod routing;
@@ -58,12 +59,12 @@ pub use watch::{Change, WatchId};
 pub use writing::{Write, WriteError, WriteId};
 
 use self::acknowledging::{Askers, acknowledgement};
-use self::clocks::{Clocks, NO_WRITER};
+use self::clocks::Clocks;
 use self::confirming::Confirmations;
 use self::lagging::Lagging;
 use self::leases::Leases;
 use self::owners::Owners;
-use self::pacing::{Pacing, answers_polls};
+use self::pacing::Pacing;
 use self::polling::Polling;
 use self::reading::Reader;
 use self::recovery::Recovery;
@@ -75,7 +76,6 @@ use self::starting::FirstSync;
 use self::storage::Storage;
 use self::succession::Succession;
 use self::watch::Watches;
-use self::writers::BusyWriters;
 use super::Service;
 use super::error::check_epoch;
 use super::machine::ServiceMachine;
@@ -86,12 +86,8 @@ use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Member, Metrics, Requirement, Stale, Warning};
 use crate::protocols::fanout::Route;
 use crate::protocols::lifecycle::synchronization;
-use crate::protocols::map::unstable::Watermark;
-use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
+use crate::protocols::map::{self, Comparison, Entry, Map, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::transport::frame::{
-    Extension, Frame, MapReport, Receipt, ReplicaState, WritesAck, WritesAsk,
-};
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
@@ -107,9 +103,6 @@ pub(crate) struct MapService {
     polling: Polling,
     lagging: Lagging,
     succession: Succession,
-    busy_writers: BusyWriters,
-    /// The members that were catching up when this node left with the last complete replica.
-    pub(super) incomplete: Vec<Member>,
     owners: Owners,
     leases: Leases,
     pub(crate) watches: Watches,
@@ -145,8 +138,6 @@ impl MapService {
             polling: Polling::default(),
             lagging: Lagging::default(),
             succession: Succession::default(),
-            busy_writers: BusyWriters::default(),
-            incomplete: Vec::new(),
             leases: Leases::default(),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
@@ -178,6 +169,10 @@ impl MapService {
 
     pub(super) fn unflushed(&self) -> Option<Vec<Member>> {
         self.confirmations.unflushed.clone()
+    }
+
+    pub(super) fn incomplete(&self) -> Vec<Member> {
+        self.succession.incomplete.clone()
     }
 
     /// The members for which a leaving node stays beyond the timeout of its flush.
@@ -319,156 +314,6 @@ impl MapService {
         }
     }
 
-    pub(super) fn on_message(
-        &mut self,
-        cx: &mut Cx<'_>,
-        from: SocketPeer,
-        message: Message<SocketPeer>,
-    ) {
-        let is_left_behind = self.machine().is_synchronized() && self.machine().is_lagging();
-        if is_left_behind && !self.lagging.admit(cx.view, from, &message) {
-            return;
-        }
-        match message {
-            _ if cx.view.config.client => {}
-            Message::Digest(digest) => self.on_digest(cx, from, digest),
-            Message::Query(query) => {
-                if let Some(query) = self.serving.admit(cx, from, query) {
-                    self.serve(cx, from, query);
-                }
-            }
-            Message::Answer(answer) => self.on_answer(cx, from, answer),
-            Message::Writes { .. } | Message::Routed { .. } => {
-                self.step(cx, Event::Message { from, message })
-            }
-        }
-    }
-
-    fn on_digest(&mut self, cx: &mut Cx<'_>, from: SocketPeer, digest: map::Digest) {
-        cx.transport.paths.open(cx.now, from);
-        if digest.is_synchronized() {
-            self.first_sync.request(cx.view, synchronization::Request::Digest);
-            if !self.machine().is_synchronized() && self.first_sync.avoids(cx.lifecycle, from) {
-                return;
-            }
-        }
-        self.step(cx, Event::Message { from, message: Message::Digest(digest) });
-    }
-
-    fn serve(&mut self, cx: &mut Cx<'_>, from: SocketPeer, query: map::Query) {
-        self.succession.on_fetch(cx.now);
-        if cx.transport.paths.has_capacity_for_reply(from) {
-            self.step(cx, Event::Message { from, message: Message::Query(query) });
-        }
-    }
-
-    fn on_answer(&mut self, cx: &mut Cx<'_>, from: SocketPeer, answer: map::Answer) {
-        if answer.is_cut_short() {
-            self.adapt_window(cx, from);
-        }
-        let until = cx.now + 4 * cx.view.config.gossip_interval;
-        let message = match &mut self.storage {
-            Some(storage) => storage.defer(from, Message::Answer(answer), until),
-            None => Some(Message::Answer(answer)),
-        };
-        message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
-    }
-
-    /// Fetches several ranges at once over a long link, as long as the disk keeps up.
-    fn adapt_window(&mut self, cx: &mut Cx<'_>, source: SocketPeer) {
-        let is_long = cx.transport.paths.flow_window(source) > 0;
-        let is_storing = self.storage.as_ref().is_some_and(|it| it.is_behind());
-        // Splits of ranges have the same capability as polls.
-        let is_wide = is_long && !is_storing && answers_polls(cx.view, source);
-        let window = if is_wide { serving::WINDOW } else { 1 };
-        if self.machine().window(source).is_some_and(|it| it != window) {
-            self.request(cx, Request::Window(window));
-        }
-    }
-
-    /// Handles a writer's [poll](polling), or a leaving node's [survey](succession).
-    pub(super) fn on_poll(
-        &mut self,
-        cx: &mut Cx<'_>,
-        from: SocketPeer,
-        watermark: Watermark,
-        is_survey: bool,
-    ) {
-        if !cx.view.serves(from) {
-            return;
-        }
-        self.request(cx, Request::Expect(from, watermark));
-        let repair = self.lagging.on_poll(cx.view, &self.protocol.machine, from, watermark);
-        if let Some(request) = repair {
-            self.request(cx, request);
-        }
-        if !is_survey {
-            self.succession.on_busy_writer(cx.now);
-        }
-        let is_returning = self.catch_up.is_outdated(cx.view) || self.recovery.is_pending(cx.view);
-        let replica = if self.machine().is_full() || cx.lifecycle.is_leaving() {
-            ReplicaState::Unavailable
-        } else if self.machine().is_complete() && !is_returning {
-            ReplicaState::Complete
-        } else {
-            ReplicaState::CatchingUp
-        };
-        let have = self.machine().replica().seen().prefix(watermark.writer);
-        let report = MapReport { writer: watermark.writer, have, replica };
-        cx.send(&[from], Frame::Extension(Extension::MapReport { report, is_survey }));
-    }
-
-    pub(super) fn on_report(
-        &mut self,
-        now: Duration,
-        from: SocketPeer,
-        report: MapReport,
-        is_survey: bool,
-    ) {
-        if report.writer != self.machine().next_dot().writer {
-            return self.succession.on_progress(from, report.writer, report.have);
-        }
-        self.polling.on_report(from, report.have, report.replica);
-        if is_survey {
-            let may_be_skipped = report.have < self.writes() && self.polling.deadline().is_some();
-            self.succession.on_report(from, report.replica, may_be_skipped);
-        } else {
-            self.succession.on_busy_writer(now);
-        }
-    }
-
-    pub(super) fn on_refused(&mut self, cx: &mut Cx<'_>) {
-        self.request(cx, Request::Overflow);
-    }
-
-    pub(super) fn on_receipt(&mut self, cx: &mut Cx<'_>, from: SocketPeer, receipt: Receipt) {
-        match receipt {
-            Receipt::WritesAsk(ask) if self.askers.insert(cx.view, from, ask) => {
-                _ = self.answer(cx, from, ask)
-            }
-            Receipt::WritesAck(it) if it.writer == NO_WRITER => {
-                self.clocks.on_message(cx, from, it)
-            }
-            Receipt::WritesAck(ack) => self.confirmations.on_acknowledgement(cx.now, from, ack),
-            _ => {}
-        }
-    }
-
-    /// Answers a writer that asks how many of its writes this node has. If the request is a retry
-    /// and writes are still missing, also starts anti-entropy with `source` to fetch them.
-    pub(super) fn answer(
-        &mut self,
-        cx: &mut Cx<'_>,
-        source: SocketPeer,
-        ask: WritesAsk,
-    ) -> WritesAck {
-        let ack = acknowledgement(self.machine().replica(), self.storage.as_ref(), ask.writer);
-        if ask.is_retry && ack.have < ask.have.max(ask.stored) && !cx.view.config.client {
-            self.request(cx, Request::Compare(source));
-        }
-        ack
-    }
-
     /// The number of this node's writes.
     fn writes(&self) -> u64 {
         self.machine().next_dot().counter
@@ -539,7 +384,7 @@ impl MapService {
                         let before = old.as_ref().map_or(0, Entry::stamp);
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
-                        self.busy_writers.on_entry(cx.view, entry);
+                        self.succession.writers.on_entry(cx.view, entry);
                     } else if let Some(own) = &new {
                         self.polling.on_write(cx.view, own.size());
                     }
@@ -629,7 +474,7 @@ impl Service for MapService {
             let is_period = timer == Event::Timer(map::Timer::Period);
             self.step(cx, timer);
             if is_period {
-                self.busy_writers.on_period();
+                self.succession.writers.on_period();
                 let requests = self.lagging.on_period(cx, &self.protocol.machine);
                 requests.into_iter().flatten().for_each(|request| self.request(cx, request));
             }
@@ -720,7 +565,7 @@ impl Service for MapService {
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.confirmations.flush(cx, self.writes());
         self.polling.flush(cx.now, self.writes());
-        self.succession.begin(cx.view, &self.protocol.machine, &self.busy_writers);
+        self.succession.begin(cx.view, &self.protocol.machine);
     }
 
     /// A leaving node may hold the only copy of a write. So it waits until its own writes are
@@ -736,9 +581,6 @@ impl Service for MapService {
         if after_flush {
             self.polling.close(cx, self.protocol.machine.next_dot());
         }
-        for id in self.succession.end().into_iter().filter(|_| after_flush) {
-            self.incomplete.push(cx.view.describe(id));
-            cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
-        }
+        self.succession.close(cx, after_flush);
     }
 }

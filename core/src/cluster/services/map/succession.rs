@@ -25,9 +25,9 @@ use super::Machine;
 use super::pacing::answers_polls;
 use super::writers::BusyWriters;
 use crate::SocketPeer;
-use crate::cluster::Capability;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
+use crate::cluster::{Capability, Member, Warning};
 use crate::protocols::map::unstable::Watermark;
 use crate::transport::frame::{Extension, Frame, ReplicaState};
 
@@ -51,6 +51,9 @@ pub(super) struct Succession {
     deadline: Option<Duration>,
     /// When this node last learned of a busy writer, which may be the node itself.
     busy_at: Option<Duration>,
+    pub(super) writers: BusyWriters,
+    /// The members that were catching up when this node left with the last complete replica.
+    pub(super) incomplete: Vec<Member>,
 }
 
 struct Survey {
@@ -96,7 +99,7 @@ impl Survey {
 }
 
 impl Succession {
-    pub(super) fn begin(&mut self, view: &NodeView, map: &Machine, writers: &BusyWriters) {
+    pub(super) fn begin(&mut self, view: &NodeView, map: &Machine) {
         // A replica of an earlier release cannot be asked, but no writer skips it either.
         let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
         // A lagging replica counts, too, since replicas can lag behind different writers.
@@ -104,10 +107,11 @@ impl Succession {
         if has_map && view.list().is_some() && !view.neighbors().any(is_earlier) {
             let members = view.neighbors().filter(|id| answers_polls(view, *id));
             let replicas = members.map(|id| (id, None)).collect();
+            let seen = map.replica().seen();
             self.survey = Some(Survey {
                 replicas,
                 rounds: 0,
-                needed: writers.ids().map(|it| (it, map.replica().seen().prefix(it))).collect(),
+                needed: self.writers.ids().map(|it| (it, seen.prefix(it))).collect(),
                 covered: BTreeSet::new(),
                 follows_busy_writer: self.busy_at.is_some_and(|at| view.now < at + LONGEST),
                 next_round: view.now,
@@ -122,11 +126,15 @@ impl Succession {
         self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
     }
 
-    /// Ends the survey, and returns the members that remain without a complete replica to copy.
-    pub(super) fn end(&mut self) -> Vec<SocketPeer> {
-        let dependents = self.dependents();
+    /// Ends the survey. After a flush, warns of each member that has no complete replica to copy.
+    pub(super) fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
+        if after_flush {
+            for id in self.dependents() {
+                self.incomplete.push(cx.view.describe(id));
+                cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
+            }
+        }
         self.survey = None;
-        dependents
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
