@@ -7,22 +7,28 @@ use core::time::Duration;
 
 use super::Message;
 use super::config::TICK;
+use super::lifecycle::LifecycleView;
 use super::view::NodeView;
 use crate::driver::{Host, Input};
 use crate::protocols::membership;
-use crate::protocols::roll_call::{self, Request, Settings};
+use crate::protocols::roll_call::{self, Request, Settings, Verdict};
 use crate::stacks::provider::Message::List;
 use crate::stacks::{provider, standard};
 use crate::transport::Transport;
 use crate::transport::frame::Frame;
-use crate::{Event, SocketPeer};
+use crate::{Event, Peer, SocketPeer};
 
 type Machine = roll_call::RollCall<SocketPeer>;
+
+/// The most members that are recalled in one probe interval. A roll call probes as many at a time.
+const RECALLS: usize = 512;
 
 pub(super) struct RollCall {
     machine: Machine,
     host: Host<Machine>,
     is_outnumbered: bool,
+    /// Rotates through the members to recall. Each node starts at a random one.
+    next_recall: usize,
 }
 
 /// The timer that begins a probe interval of the member list.
@@ -39,7 +45,8 @@ pub(super) fn send_last_calls(view: &NodeView, transport: &mut Transport) {
 impl RollCall {
     pub(super) fn new(view: &NodeView, seed: u64) -> Self {
         let machine = Machine::new(Settings::beside(view.config.membership()));
-        Self { machine, host: Host::new(TICK, seed), is_outnumbered: false }
+        let next_recall = usize::from(seed as u16);
+        Self { machine, host: Host::new(TICK, seed), is_outnumbered: false, next_recall }
     }
 
     pub(super) fn is_calling(&self) -> bool {
@@ -59,6 +66,26 @@ impl RollCall {
     pub(super) fn review(&mut self, view: &NodeView, transport: &mut Transport) {
         if let Some(call) = view.list().and_then(roll_call::needed) {
             self.step(view, transport, Event::Request(call));
+        }
+    }
+
+    /// After an outage, reports to each lost member that this node has declared it failed. A
+    /// running member then refutes the report.
+    ///
+    /// A verdict of failure is not gossiped, and the membership protocol recalls only one member at
+    /// a time. That is too slow for a node that has lost many.
+    pub(super) fn recall(&mut self, lifecycle: LifecycleView<'_>, transport: &mut Transport) {
+        let Some(list) = lifecycle.view.list() else { return };
+        let lost = lifecycle.lost_members();
+        for _ in 0..lost.len().min(RECALLS) {
+            self.next_recall = (self.next_recall + 1) % lost.len();
+            let member = lost[self.next_recall];
+            let verdict = Verdict { member, state: membership::State::Failed };
+            let Some(report) = verdict.message(list) else { continue };
+            let to = [member.to_contact()];
+            let mut message = Message::Neighbors(List(report));
+            lifecycle.add_sought_name(&to, &mut message);
+            lifecycle.send(transport, &to, Frame::Machine(message));
         }
     }
 

@@ -75,6 +75,12 @@ async fn a_watch_is_stale_from_before_the_first_delete_until_all_keys_are_back()
     Ok(())
 }
 
+/// In a cluster of this size, many members do not probe the node while it waits for them.
+#[tokio::test(start_paused = true)]
+async fn a_returning_node_recalls_the_members_that_it_has_lost() -> Result {
+    check_outage(2, 1, 30).await
+}
+
 /// A larger minority can see a delete before the mark, as 10 of 30 nodes do with seed 0.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow; `.ci/full slow` runs it"]
@@ -84,7 +90,7 @@ async fn a_watch_is_stale_throughout_outages_of_many_sizes() -> Result {
             check_outage(seed, minority, size).await?;
         }
     }
-    Ok(())
+    check_outage(0, 1, 100).await
 }
 
 #[tokio::test(start_paused = true)]

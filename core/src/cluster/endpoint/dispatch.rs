@@ -342,6 +342,7 @@ impl Endpoint {
         self.lifecycle.review_names(&self.view, &mut self.transport, &mut self.events);
         self.follow_lifecycle();
         self.roll_call.review(&self.view, &mut self.transport);
+        self.roll_call.recall(self.lifecycle.with_view(&self.view), &mut self.transport);
         let has_changed = self.view.take_change();
         if has_changed {
             self.lifecycle.review_members(&self.view);

@@ -5,16 +5,17 @@
 //! At the beginning, the first unreachable members look like ordinary crashes. At the end, a
 //! majority returns before the remaining members. [`Outage`] detects these two periods.
 
+use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
 use super::{LifecycleView, NotReady};
+use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState, Uncertainty};
 
 /// During an outage, the node may declare healthy members failed. Afterwards, it waits this many
-/// probe intervals for them to return. This is twice the interval between attempts to contact a
-/// failed member.
+/// probe intervals for them to return. That is enough to recall half of the largest cluster.
 const RECOVERY_INTERVALS: u32 = 10;
 
 /// Why a node cannot vouch for its answers: they may lack members, keys or recent changes.
@@ -80,6 +81,10 @@ impl Outage {
             self.period = Some(start..=now);
         }
     }
+
+    fn has_lost(&self, member: &Member) -> bool {
+        !member.is_live() && self.period.as_ref().is_some_and(|it| member.changed >= *it.start())
+    }
 }
 
 impl LifecycleView<'_> {
@@ -129,17 +134,25 @@ impl LifecycleView<'_> {
         let members = self.view.members();
         let counted = || self.counted(&members);
         let alive = counted().filter(|it| it.state == MemberState::Alive).count();
-        let was_lost = |member: &Member| {
-            !member.is_live()
-                && outage.period.as_ref().is_some_and(|it| member.changed >= *it.start())
-        };
         if 2 * alive <= counted().count() {
             Err(Stale::Unanswered)
-        } else if counted().any(was_lost) {
+        } else if counted().any(|it| outage.has_lost(it)) {
             Err(Stale::Recovering)
         } else {
             Ok(())
         }
+    }
+
+    /// The failed members for which the node waits while it is [recovering](Stale::Recovering).
+    pub(crate) fn lost_members(self) -> Vec<SocketPeer> {
+        let outage = &self.connectivity.outage;
+        if outage.period.is_none() || self.freshness() != Err(Stale::Recovering) {
+            return Vec::new();
+        }
+        self.counted(&self.view.members())
+            .filter(|it| outage.has_lost(it))
+            .map(Member::id)
+            .collect()
     }
 
     /// A conservative, constant-time test of whether the unsuspected members are a majority. It
