@@ -127,7 +127,7 @@ BUGS = {
         "protocols/streams/flow_control.rs",
         "self.accepts && *quiet < self.settings.patience",
         "true",
-        search="--seed=4077",
+        search="--seed=5202",
     ),
     "a-message-is-released-early": Bug(
         "protocols/streams/stability.rs",
