@@ -8,11 +8,12 @@ use std::process::Command;
 use anyhow::Result;
 
 /// A command that runs this program in a network namespace of its own, so that only its packets count.
+/// Loopback has the MTU of ordinary Ethernet there.
 pub fn isolated() -> Result<Command> {
     let mut command = Command::new("unshare");
     command
         .args(["--user", "--map-root-user", "--net", "sh", "-c"])
-        .arg(r#"ip link set lo up && exec "$0" "$@""#)
+        .arg(r#"ip link set lo mtu 1500 up && exec "$0" "$@""#)
         .arg(env::current_exe()?);
     Ok(command)
 }

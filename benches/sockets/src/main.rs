@@ -22,7 +22,7 @@ use report::Round;
 use rumormill::Rumormill;
 
 /// How often a contestant that loses messages tries again, each time at half of the rate.
-const ATTEMPTS: usize = 5;
+const RETRIES: usize = 4;
 
 /// The length of a run that measures latency, in seconds.
 const LATENCY_RUN: f64 = 2.0;
@@ -46,37 +46,43 @@ fn main() -> Result<()> {
         if index == 0 {
             report::print_topics_header();
         }
-        let round = |_| Ok([lossless::<Rumormill>(cell)?, lossless::<Gossipsub>(cell)?]);
+        let round = |_| Ok([at_full_speed::<Rumormill>(cell)?, at_full_speed::<Gossipsub>(cell)?]);
         report::print_topics_row(cell, &(0..rounds).map(round).collect::<Result<Vec<_>>>()?);
     }
     Ok(())
 }
 
 fn round(cell: Cell) -> Result<Round> {
-    let rates =
-        [lossless::<Rumormill>(cell)?, lossless::<IrohGossip>(cell)?, lossless::<Gossipsub>(cell)?];
+    let ours = at_full_speed::<Rumormill>(cell)?;
+    let iroh = at_full_speed::<IrohGossip>(cell)?;
+    let gossipsub = at_full_speed::<Gossipsub>(cell)?;
     // Measure latency at a tenth of the best peer's lossless rate, or of ours if no peer has one.
-    let rate = Some(rates[1].max(rates[2])).filter(|best| *best > 0.0).unwrap_or(rates[0]) / 10.0;
+    let best = lossless::<IrohGossip>(cell, iroh)?.max(lossless::<Gossipsub>(cell, gossipsub)?);
+    let rate = if best > 0.0 { best } else { ours.rate } / 10.0;
     let count = ((rate * LATENCY_RUN) as usize).max(cell.senders);
     let p99 = [
         run::<Rumormill>(cell, count, Some(rate))?.p99,
         run::<IrohGossip>(cell, count, Some(rate))?.p99,
         run::<Gossipsub>(cell, count, Some(rate))?.p99,
     ];
-    Ok(Round { rates, p99 })
+    Ok(Round { full_speed: [ours, iroh, gossipsub], p99 })
 }
 
-/// Sends at full speed, and then more slowly until no message is lost. Returns that rate, or 0.
-fn lossless<G: Group>(cell: Cell) -> Result<f64> {
-    let (mut count, mut limit) = (cell.messages(), None);
-    for _ in 0..ATTEMPTS {
-        let Run { rate, lost, .. } = run::<G>(cell, count, limit)?;
-        if lost == 0 {
-            return Ok(rate);
+fn at_full_speed<G: Group>(cell: Cell) -> Result<Run> {
+    run::<G>(cell, cell.messages(), None)
+}
+
+/// Halves the rate of a run at full speed until no message is lost. Returns that rate, or 0.
+fn lossless<G: Group>(cell: Cell, full_speed: Run) -> Result<f64> {
+    let mut last = full_speed;
+    for retry in 1..=RETRIES {
+        if last.lost == 0 {
+            break;
         }
-        (count, limit) = ((count / 2).max(cell.senders), Some(rate / 2.0));
+        let count = (cell.messages() >> retry).max(cell.senders);
+        last = run::<G>(cell, count, Some(last.rate / 2.0))?;
     }
-    Ok(0.0)
+    Ok(if last.lost == 0 { last.rate } else { 0.0 })
 }
 
 /// Runs on threads of its own, so that no task of an earlier run takes its time.
