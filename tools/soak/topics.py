@@ -34,6 +34,18 @@ class Publication:
     """The processes that were paused from the request to the response."""
 
 
+def may_await(publisher: Run, member: Run, at: float) -> bool:
+    """Whether a correct publisher may still be waiting for a member's subscriptions.
+
+    Either the member is new, or the publisher is new and the member is paused or has ended.
+    """
+
+    def is_new(run: Run) -> bool:
+        return at < max(run.started, run.resumed) + RECOVERY
+
+    return is_new(member) or (is_new(publisher) and member.stopped_by is not None)
+
+
 class Topics(Service):
     """A stream has one request at a time, so the order of its messages is known."""
 
@@ -102,16 +114,18 @@ class Topics(Service):
             else:
                 self._take_outcome(publication, response["published"])
 
-        def awaits_new_member(error: str) -> bool:
-            return any(
-                f"{address(it.node)} has not announced its subscriptions" in error
-                for it in self.agents.runs
-                if publication.begin < max(it.started, it.resumed) + RECOVERY
+        wanted = self.random.choice(({}, {"wanted": {"share": 1, "within_ms": 3000}}))
+
+        def is_justified(error: str) -> bool:
+            # Only a confirmed publication times out before the stall timeout.
+            return bool(wanted) and any(
+                f"{address(member.node)} has not announced its subscriptions" in error
+                for member in self.agents.runs
+                if may_await(run, member, publication.begin)
             )
 
-        wanted = self.random.choice(({}, {"wanted": {"share": 1, "within_ms": 3000}}))
         request = {"topic": topic, "messages": [{"text": text, **wanted}]}
-        call(self.agents, run, {"publish": request}, take, awaits_new_member)
+        call(self.agents, run, {"publish": request}, take, is_justified)
 
     def _take_outcome(self, publication: Publication, outcome: dict[str, Any]) -> None:
         publication.end = time.monotonic()

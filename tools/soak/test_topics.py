@@ -1,0 +1,27 @@
+"""Tests which refusals of a publication the soak accepts."""
+
+import signal
+import unittest
+from unittest.mock import Mock
+
+from agents import Run
+from topics import may_await
+
+NOW = 1000
+OLD = Run(0, Mock(), started=0)
+NEW = Run(1, Mock(), started=NOW - 2)
+PAUSED = Run(2, Mock(), started=0, stopped_by=signal.SIGSTOP, stopped=NOW - 4)
+
+
+class Refusals(unittest.TestCase):
+    """A refusal needs a cause that the soak itself has injected."""
+
+    def test_any_publisher_may_await_a_new_member(self) -> None:
+        self.assertTrue(may_await(OLD, NEW, NOW))
+
+    def test_only_a_new_publisher_may_await_a_paused_member(self) -> None:
+        self.assertTrue(may_await(NEW, PAUSED, NOW))
+        self.assertFalse(may_await(OLD, PAUSED, NOW))
+
+    def test_a_new_publisher_must_hear_from_a_running_member(self) -> None:
+        self.assertFalse(may_await(NEW, OLD, NOW))
