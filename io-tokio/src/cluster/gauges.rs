@@ -143,6 +143,22 @@ impl PendingStats {
         let request = Self { cluster: self.cluster.weak_clone(), ..self };
         StatsWatch { request, interval, began: None, collecting: None }
     }
+
+    /// Waits until the members are asked, and returns the future of the result. The agent uses this
+    /// to count the failed members at the time of asking.
+    #[doc(hidden)]
+    pub async fn start(
+        &self,
+    ) -> Result<impl Future<Output = Result<Stats, ServiceError>>, ServiceError> {
+        let Self { cluster: Cluster { shared, .. }, name, of, by, timeout } = self;
+        let starting =
+            shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
+                let id = state.endpoint.collect_stats(now, name, of, by.as_deref(), left)?;
+                Ok(state.waiters.collections.add(id))
+            });
+        let stats = starting.await?;
+        Ok(async { stats.await.or(Err(ServiceError::Closed)) })
+    }
 }
 
 impl IntoFuture for PendingStats {
@@ -151,13 +167,8 @@ impl IntoFuture for PendingStats {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let Self { cluster: Cluster { shared, .. }, name, of, by, timeout } = &self;
-            let starting =
-                shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
-                    let id = state.endpoint.collect_stats(now, name, of, by.as_deref(), left)?;
-                    Ok(state.waiters.collections.add(id))
-                });
-            starting.await?.await.or(Err(ServiceError::Closed))
+            let stats = self.start().await?;
+            stats.await
         })
     }
 }

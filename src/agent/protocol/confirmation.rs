@@ -96,9 +96,11 @@ impl Confirmation {
         }
         let requirement = self.requirement();
         let begun = Instant::now();
+        let publish = publish.require(requirement.clone());
+        let sent = publish.start().await;
         let failed = requirement.recipients.excluded(&cluster.members());
-        let outcome = match publish.require(requirement).await {
-            Ok(outcome) => outcome,
+        let outcome = match sent {
+            Ok(outcome) => outcome.await,
             Err(ServiceError::NoSubscribers) => Outcome::Missed(Reach {
                 have: 0,
                 of: 0,
@@ -134,9 +136,11 @@ impl Confirmation {
     pub async fn write(&self, cluster: &Cluster, write: Write) -> Result<Proof, WriteError> {
         let requirement = self.requirement();
         let begun = Instant::now();
-        let failed = requirement.recipients.excluded(&cluster.members());
         let write = if self.stored { write.stored() } else { write };
-        let outcome = cluster.map().write(write).require(requirement).await?;
+        let write = cluster.map().write(write).require(requirement.clone());
+        let confirming = write.start().await?;
+        let failed = requirement.recipients.excluded(&cluster.members());
+        let outcome = confirming.await;
         let time = begun.elapsed();
         let unsupported = self.lacking(cluster, Capability::Map);
         // Normally `Missed` is reported only at the timeout. An earlier `Missed` means that some

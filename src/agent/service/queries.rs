@@ -40,10 +40,11 @@ impl Service {
     pub(in crate::agent) async fn stats(&self, request: Collect) -> Result<Stats, QueryError> {
         let Collect { name, by, of } = request;
         self.check_members(of.refuse_stale)?;
-        let failed = of.recipients().excluded(&self.cluster.members());
         let request = self.cluster.stats(name).of(of.recipients()).timeout(of.within());
-        let stats = by.into_iter().fold(request, |request, key| request.by(key)).await;
-        let stats = stats.map_err(|error| self.explain(&of, error))?;
+        let request = by.into_iter().fold(request, |request, key| request.by(key));
+        let collecting = request.start().await.map_err(|error| self.explain(&of, error))?;
+        let failed = of.recipients().excluded(&self.cluster.members());
+        let stats = collecting.await.map_err(|error| self.explain(&of, error))?;
         Ok(Stats::new(stats, failed))
     }
 

@@ -94,18 +94,22 @@ impl ConfirmedWrite {
         trusted_even_if: "the node has not joined, or the list",
     }
 
-    async fn outcome(self) -> Result<Outcome<SocketPeer>, WriteError> {
+    /// Waits until the write is made, and returns the future of its outcome. The agent uses this to
+    /// count the failed members at the time of writing.
+    #[doc(hidden)]
+    pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, WriteError> {
         let Self { write: PendingWrite { cluster, write }, requirement } = self;
-        let write = write?;
+        let write = write.as_ref().map_err(WriteError::clone)?;
         let writing = cluster.shared.confirm(
-            requirement,
+            requirement.clone(),
             WriteError::is_transient,
             |state, now, requirement| {
-                let id = state.endpoint.map_write_confirmed(now, &write, requirement)?;
+                let id = state.endpoint.map_write_confirmed(now, write, requirement)?;
                 Ok(state.waiters.writes.add(id))
             },
         );
-        Ok(writing.await?.await.unwrap_or(unreported()))
+        let outcome = writing.await?;
+        Ok(async { outcome.await.unwrap_or(unreported()) })
     }
 }
 
@@ -132,6 +136,9 @@ impl IntoFuture for ConfirmedWrite {
     type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.outcome())
+        Box::pin(async move {
+            let outcome = self.start().await?;
+            Ok(outcome.await)
+        })
     }
 }

@@ -84,23 +84,27 @@ impl ConfirmedPublish {
         trusted_even_if: "the list",
     }
 
-    async fn outcome(self) -> Result<Outcome<SocketPeer>, ServiceError> {
+    /// Waits until the message is sent, and returns the future of its outcome. The agent uses this
+    /// to count the failed members at the time of sending.
+    #[doc(hidden)]
+    pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, ServiceError> {
         let Self { publish: Publish { cluster, topic, payload, overflow }, requirement } = self;
         let publishing = cluster.shared.confirm(
-            requirement,
+            requirement.clone(),
             ServiceError::is_transient,
             |state, now, requirement| {
                 let id = state.endpoint.publish_confirmed_with(
                     now,
-                    &topic,
+                    topic,
                     payload.clone(),
                     requirement,
-                    overflow,
+                    *overflow,
                 )?;
                 Ok(state.waiters.publications.add(id))
             },
         );
-        Ok(publishing.await?.await.unwrap_or(unreported()))
+        let outcome = publishing.await?;
+        Ok(async { outcome.await.unwrap_or(unreported()) })
     }
 }
 
@@ -160,6 +164,9 @@ impl IntoFuture for ConfirmedPublish {
     type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.outcome())
+        Box::pin(async move {
+            let outcome = self.start().await?;
+            Ok(outcome.await)
+        })
     }
 }

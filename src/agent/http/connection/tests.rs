@@ -2,6 +2,7 @@
 //! idle.
 
 mod description;
+mod failed;
 mod freshness;
 mod keep_alive;
 mod overload;
