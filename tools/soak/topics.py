@@ -18,6 +18,9 @@ PATTERNS = (*TOPICS, "soak.*")
 
 LENGTHS = (20, 20, 3000)
 
+STALL_TIMEOUT = 5
+"""For how many seconds a node with the default settings waits for a silent member."""
+
 
 @dataclass
 class Publication:
@@ -37,13 +40,12 @@ class Publication:
 def may_await(publisher: Run, member: Run, at: float) -> bool:
     """Whether a correct publisher may still be waiting for a member's subscriptions.
 
-    Either the member is new, or the publisher is new and the member is paused or has ended.
+    Either the member is new, or the publisher is new and the member is paused or has exited. A
+    process that has just resumed counts as new.
     """
-
-    def is_new(run: Run) -> bool:
-        return at < max(run.started, run.resumed) + RECOVERY
-
-    return is_new(member) or (is_new(publisher) and member.stopped_by is not None)
+    is_member_new = at < max(member.started, member.resumed) + RECOVERY
+    is_publisher_new = at < max(publisher.ready, publisher.resumed) + STALL_TIMEOUT
+    return is_member_new or (is_publisher_new and member.stopped_by is not None)
 
 
 class Topics(Service):
