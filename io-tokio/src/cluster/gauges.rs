@@ -145,7 +145,7 @@ impl PendingStats {
     }
 
     /// Waits until the members are asked, and returns the future of the result. The agent uses this
-    /// to count the failed members at the time of asking.
+    /// to count the failed members at the time of asking. Each call makes a new request.
     #[doc(hidden)]
     pub async fn start(
         &self,

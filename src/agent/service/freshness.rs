@@ -85,7 +85,10 @@ impl Service {
     }
 }
 
-fn admit(stale: Option<Staleness>, refuse_stale: bool) -> Result<Option<Staleness>, StaleRead> {
+pub(super) fn admit(
+    stale: Option<Staleness>,
+    refuse_stale: bool,
+) -> Result<Option<Staleness>, StaleRead> {
     match stale {
         Some(stale) if refuse_stale => Err(StaleRead(stale)),
         stale => Ok(stale),

@@ -2,7 +2,7 @@
 //! socket and of HTTP.
 
 use super::Service;
-use super::freshness::StaleRead;
+use super::freshness::{StaleRead, admit};
 use crate::agent::protocol::freshness::Staleness;
 use crate::agent::protocol::gauges::{Collect, Stats};
 use crate::agent::protocol::queries::Query;
@@ -45,6 +45,7 @@ impl Service {
         let collecting = request.start().await.map_err(|error| self.explain(&of, error))?;
         let failed = of.recipients().excluded(&self.cluster.members());
         let stats = collecting.await.map_err(|error| self.explain(&of, error))?;
+        admit(stats.stale.map(Into::into), of.refuse_stale)?;
         Ok(Stats::new(stats, failed))
     }
 

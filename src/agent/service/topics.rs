@@ -31,8 +31,10 @@ impl Service {
             let publish = self.cluster.publish(topic.as_str(), message).overflow(overflow);
             let next = self.publish_one(publish, wanted).await;
             published.extend(next.map_err(|error| format!("{error}{earlier}"))?);
+            // The node may recover while a later message waits.
+            published.stale = published.stale.or_else(|| self.staleness());
         }
-        Ok(Published { stale: self.staleness(), ..published })
+        Ok(Published { stale: self.staleness().or(published.stale), ..published })
     }
 
     async fn publish_one(

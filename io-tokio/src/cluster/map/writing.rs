@@ -95,7 +95,7 @@ impl ConfirmedWrite {
     }
 
     /// Waits until the write is made, and returns the future of its outcome. The agent uses this to
-    /// count the failed members at the time of writing.
+    /// count the failed members at the time of writing. Each call makes a new request.
     #[doc(hidden)]
     pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, WriteError> {
         let Self { write: PendingWrite { cluster, write }, requirement } = self;

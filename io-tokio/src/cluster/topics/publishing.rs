@@ -85,7 +85,7 @@ impl ConfirmedPublish {
     }
 
     /// Waits until the message is sent, and returns the future of its outcome. The agent uses this
-    /// to count the failed members at the time of sending.
+    /// to count the failed members at the time of sending. Each call makes a new request.
     #[doc(hidden)]
     pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, ServiceError> {
         let Self { publish: Publish { cluster, topic, payload, overflow }, requirement } = self;

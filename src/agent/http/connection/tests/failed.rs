@@ -34,6 +34,7 @@ async fn failed_members_are_counted_when_the_request_is_sent() -> Result<()> {
         ["POST /messages", "POST /publish/k", "PUT /kv/k", "POST /query/k", "GET /stats/k"];
     for request in requests {
         let response = response_of_joining_node(request).await?;
+        assert!(response.starts_with("HTTP/1.0 200"), "{request}: {response}");
         assert!(response.contains(r#""failed":1"#), "{request}: {response}");
     }
     Ok(())

@@ -3,6 +3,7 @@
 
 use super::participants::pair;
 use super::*;
+use crate::cluster::Config;
 
 /// Longer than it takes to detect a partition of two nodes, or to recover from it.
 const OUTAGE: Duration = Duration::from_secs(40);
@@ -119,5 +120,44 @@ async fn a_request_that_runs_before_the_resumed_node_reports_the_pause() -> Resu
     assert_eq!(server.document("GET /kv?limit=0", "").await?["stale"]["cause"], "paused");
     let (status, reason) = server.call("GET /ready", "").await?;
     assert!(status == 503 && reason.contains("paused"), "{reason}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn statistics_are_refused_if_the_node_turns_stale_while_they_wait() -> Result<()> {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = pair(&network).await?;
+    network.partition([a.address()], [b.address()]);
+    for _ in 0..Config::default().gauges().collections {
+        tokio::spawn(a.stats("k").into_future());
+    }
+    let waiting = begin(&a, "GET /stats/k?all&within_ms=60000&refuse_stale", 0).await?;
+    sleep(Duration::from_millis(100)).await;
+    assert_eq!(a.freshness(), Ok(()));
+    network.pause(a.address())?;
+    sleep(OUTAGE).await;
+    network.resume(a.address())?;
+    let response = rest(waiting).await?;
+    assert!(response.starts_with("HTTP/1.0 503") && response.contains("stale"), "{response}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_of_publications_stays_marked_if_the_node_recovers_before_its_end() -> Result<()> {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = pair(&network).await?;
+    let _subscription = b.subscribe("k").await?;
+    network.partition([a.address()], [b.address()]);
+    sleep(OUTAGE).await;
+    network.heal();
+
+    // The confirmed messages wait for the majority, and then take a round trip each.
+    network.set_latency(Duration::from_millis(100), Duration::ZERO);
+    let mut messages = vec![json!({"text": "", "wanted": {"share": 1, "within_ms": 60_000}}); 100];
+    messages[0] = json!({"text": "sent while stale"});
+    let batch = serde_json::from_value(json!({"topic": "k", "messages": messages}))?;
+    let published = Service::new(&a).publish(batch).await?;
+    assert_eq!(a.freshness(), Ok(()));
+    assert!(published.stale.is_some());
     Ok(())
 }
