@@ -24,17 +24,27 @@ pub(super) struct Sizes {
     pub(super) counted: Option<Interval>,
     /// The latest estimate that was requested with `/size`.
     pub(super) sampled: Option<Interval>,
+    /// The latest continuous estimate that was logged.
+    logged: Option<Interval>,
 }
 
 impl Sizes {
-    /// Stores a new estimate, and logs it unless its interval overlaps the previous one.
+    /// Stores a new estimate, and logs it if it is news.
     pub(super) fn estimate(&mut self, size: Size) {
-        let is_contradiction =
-            self.counted.is_none_or(|known| size.low > known.high || size.high < known.low);
         self.counted = Interval::of(size);
-        if let Some(now) = self.counted.filter(|_| is_contradiction) {
-            log_info(format_args!("the cluster has {}", now.in_words()));
+        if let Some(news) = self.take_news() {
+            log_info(format_args!("the cluster has {}", news.in_words()));
         }
+    }
+
+    /// Returns the latest estimate if it supersedes the logged one, and marks it as logged.
+    fn take_news(&mut self) -> Option<Interval> {
+        let latest = self.counted?;
+        if self.logged.is_some_and(|logged| !latest.supersedes(logged)) {
+            return None;
+        }
+        self.logged = Some(latest);
+        self.logged
     }
 
     /// Reports the answer to `/size`.
@@ -59,6 +69,13 @@ impl Interval {
         (high < u64::MAX).then_some(Self { low, high, confidence })
     }
 
+    /// Whether this interval contradicts an earlier one, or narrows it to a single size.
+    fn supersedes(self, earlier: Self) -> bool {
+        let contradicts = self.low > earlier.high || self.high < earlier.low;
+        let narrows = self.low == self.high && earlier.low < earlier.high;
+        contradicts || narrows
+    }
+
     fn in_words(self) -> String {
         let Self { low, high, confidence } = self;
         let nodes = match low == high {
@@ -66,5 +83,30 @@ impl Interval {
             false => format!("between {low} and {high} nodes"),
         };
         if confidence > 0.0 { format!("{nodes}, {}", surely(confidence)) } else { nodes }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Those of the estimates that are logged.
+    fn logged(estimates: &[(u64, u64)]) -> Vec<(u64, u64)> {
+        let mut sizes = Sizes::default();
+        let news = estimates.iter().filter_map(|&(low, high)| {
+            sizes.counted = Some(Interval { low, high, confidence: 0.9 });
+            sizes.take_news()
+        });
+        news.map(|it| (it.low, it.high)).collect()
+    }
+
+    #[test]
+    fn an_exact_size_is_logged_once_after_a_range() {
+        assert_eq!(logged(&[(5, 8), (6, 7), (6, 6), (5, 7), (6, 6)]), [(5, 8), (6, 6)]);
+    }
+
+    #[test]
+    fn gradual_growth_is_logged() {
+        assert_eq!(logged(&[(5, 6), (6, 7), (7, 8)]), [(5, 6), (7, 8)]);
     }
 }
