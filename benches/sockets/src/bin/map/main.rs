@@ -22,12 +22,13 @@ fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments[..] {
-        [] => isolate("500"),
-        ["--interval", interval] => isolate(interval),
-        ["copy"] => copy::print(1_000_000),
-        ["copy", keys] => copy::print(positive(keys)?),
+        [] => isolate(["compare", "500"]),
+        ["--interval", interval] => isolate(["compare", interval]),
+        ["copy"] => isolate(["copies", "1000000"]),
+        ["copy", keys] => isolate(["copies", keys]),
         // Internal subcommands, with which the benchmark starts its own processes.
         ["compare", interval] => compare::print(Duration::from_millis(positive(interval)? as u64)),
+        ["copies", keys] => copy::print(positive(keys)?),
         ["source", keys] => copy::node::source(positive(keys)?, None),
         ["source", keys, data_dir] => copy::node::source(positive(keys)?, Some(data_dir)),
         ["new", keys, seed] => copy::node::new(positive(keys)?, seed, None),
@@ -36,9 +37,9 @@ fn main() -> Result<()> {
     }
 }
 
-/// Continues with the comparison in a network namespace of its own.
-fn isolate(interval: &str) -> Result<()> {
-    let error = sockets::isolated()?.args(["compare", interval]).exec();
+/// Continues with an internal subcommand, in a network namespace of its own.
+fn isolate(arguments: [&str; 2]) -> Result<()> {
+    let error = sockets::isolated()?.args(arguments).exec();
     Err(error).context("cannot start `unshare`; install util-linux")
 }
 

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::{sleep, timeout};
 
 pub use self::chitchat::Chitchat;
+pub use self::rumormill::encrypted;
 use crate::entry;
 
 pub const NODES: usize = 20;

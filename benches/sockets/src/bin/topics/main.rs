@@ -112,9 +112,11 @@ impl<T> Rounds<T> {
         medians.map(|it| format!("{it:.decimals$}")).collect::<Vec<_>>().join(" | ")
     }
 
-    /// The median ratio of our figure to the best peer's.
+    /// The median ratio of our figure to the best peer's. If several of [`OURS`] have run, the
+    /// first one counts.
     fn ratio(&self, figure: fn(&T) -> f64, best: fn(f64, f64) -> f64) -> String {
-        self.ratio_of(&rumormill::PLAIN, PEERS, figure, best)
+        let ours = OURS.iter().find(|it| self.0.iter().any(|(name, _)| *name == it.name));
+        ours.map_or("-".into(), |it| self.ratio_of(it, PEERS, figure, best))
     }
 
     /// The median ratio of a contestant's figure to the best figure among `peers`. Ratios are taken

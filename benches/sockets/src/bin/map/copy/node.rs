@@ -75,7 +75,7 @@ pub async fn new(keys: usize, seed: &str, data_dir: Option<&str>) -> Result<()> 
 }
 
 fn builder(data_dir: Option<&str>) -> ClusterBuilder {
-    data_dir.into_iter().fold(Cluster::builder(), ClusterBuilder::data_dir)
+    data_dir.into_iter().fold(replica::encrypted(), ClusterBuilder::data_dir)
 }
 
 /// Whether the node has this number of keys, and all on disk if it has a data directory.

@@ -5,10 +5,16 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rumormill::cluster::map::Change;
-use rumormill::cluster::{Cluster, Config};
+use rumormill::cluster::{Cluster, ClusterBuilder, Config};
+use rumormill::node::Key;
 
 use super::Replica;
 use crate::entry;
+
+/// Builds a node with encryption. The key is fixed, so that separate processes have the same one.
+pub fn encrypted() -> ClusterBuilder {
+    Cluster::builder().keys(Key::from_bytes([7; 32]))
+}
 
 impl Replica for Cluster {
     const NAME: &str = "rumormill";
@@ -16,7 +22,7 @@ impl Replica for Cluster {
     async fn start(interval: Duration, seed: Option<SocketAddr>) -> Result<Self> {
         let mut config = Config::default();
         config.gossip_interval = interval;
-        Ok(Self::builder().config(config).seeds(seed).join().await?)
+        Ok(encrypted().config(config).seeds(seed).join().await?)
     }
 
     fn address(&self) -> SocketAddr {
