@@ -90,7 +90,7 @@ impl Interval {
 mod tests {
     use super::*;
 
-    /// Those of the estimates that are logged.
+    /// Passes each estimate to a new `Sizes`, and returns the estimates that it would log.
     fn logged(estimates: &[(u64, u64)]) -> Vec<(u64, u64)> {
         let mut sizes = Sizes::default();
         let news = estimates.iter().filter_map(|&(low, high)| {
