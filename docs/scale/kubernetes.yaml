@@ -14,7 +14,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: shard
-          image: rumormill:0.1.5       # a fixed version: a node pulls it only once, and all shards are equal
+          image: rumormill:0.1.6       # a fixed version: a node pulls it only once, and all shards are equal
           imagePullPolicy: IfNotPresent
           resources:
             requests: { cpu: "2", memory: 1Gi }
