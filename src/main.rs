@@ -72,6 +72,7 @@ mod tests {
         include_str!("../tests/released/v0_1_2/flags.txt"),
         include_str!("../tests/released/v0_1_3/flags.txt"),
         include_str!("../tests/released/v0_1_4/flags.txt"),
+        include_str!("../tests/released/v0_1_5/flags.txt"),
     );
 
     #[test]

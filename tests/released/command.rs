@@ -19,7 +19,8 @@ const FIELDS: &str = concat!(
     include_str!("v0_1_1/fields.txt"),
     include_str!("v0_1_2/fields.txt"),
     include_str!("v0_1_3/fields.txt"),
-    include_str!("v0_1_4/fields.txt")
+    include_str!("v0_1_4/fields.txt"),
+    include_str!("v0_1_5/fields.txt")
 );
 
 /// Adds the path and the type of a value, and of all that is in it; `null` has no type.

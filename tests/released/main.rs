@@ -31,3 +31,4 @@ mod v0_1_1;
 mod v0_1_2;
 mod v0_1_3;
 mod v0_1_4;
+mod v0_1_5;
