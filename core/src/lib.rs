@@ -139,6 +139,9 @@ pub mod unstable {
     pub mod lifecycle {
         pub use crate::protocols::lifecycle::*;
     }
+    pub mod mechanisms {
+        pub use crate::cluster::endpoint::mechanisms::*;
+    }
     pub mod negotiation {
         pub use crate::protocols::negotiation::*;
     }

@@ -6,6 +6,7 @@ mod dispatch;
 mod event_loop;
 mod hosting;
 mod map;
+pub(crate) mod mechanisms;
 mod members;
 mod messages;
 mod misuse;

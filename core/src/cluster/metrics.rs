@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
+use super::endpoint::mechanisms::Mechanisms;
 use crate::SocketPeer;
 use crate::driver::{Counters, Work};
 use crate::transport::Transport;
@@ -96,6 +97,8 @@ pub struct Metrics {
     pub retransmissions: u64,
     /// The [congestion events](super::PathStats::congestion_events) of all paths.
     pub congestion_events: u64,
+    #[serde(skip)]
+    pub(crate) mechanisms: Mechanisms,
 }
 
 impl Metrics {

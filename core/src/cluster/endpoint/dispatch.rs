@@ -113,6 +113,7 @@ impl Endpoint {
     /// Handles the packets that the transport has joined into a run, if there are any.
     pub(super) fn receive_run(&mut self) {
         if let Some(from) = self.transport.end_run(self.view.now) {
+            self.metrics.mechanisms.joined_runs += 1;
             self.receive_frames(from);
             self.finish_input();
         }

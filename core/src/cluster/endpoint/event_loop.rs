@@ -1,5 +1,6 @@
 //! The methods of `Endpoint` that an event loop calls.
 
+use core::iter;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -65,13 +66,7 @@ impl Endpoint {
     /// Receive into a buffer of 64 KiB. With [MTU discovery](crate::cluster::Config::mtu_discovery),
     /// datagrams can be longer than `max_datagram`.
     pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
-        if self.is_closed() {
-            return;
-        }
-        self.check_time(now);
-        self.advance(now);
-        let frame = self.open_datagram(source, datagram);
-        self.receive_datagram(source, frame);
+        self.handle_datagrams(now, source, &mut iter::once(datagram), &mut drop);
     }
 
     /// Fires the timers that have expired. An early call is harmless.
@@ -135,9 +130,9 @@ impl Endpoint {
         has_any
     }
 
-    /// Like [`handle_datagram`](Self::handle_datagram) for each of the datagrams that the socket has
-    /// received together, but faster. Calls `on_dropped` for each invalid one. Shared with the tokio
-    /// adapter; not part of the public API.
+    /// Processes the datagrams that the socket has received together, and calls `on_dropped` for each
+    /// invalid one. [`handle_datagram`](Self::handle_datagram) passes a batch of one. Shared with the
+    /// tokio adapter; not part of the public API.
     #[doc(hidden)]
     pub fn handle_datagrams(
         &mut self,

@@ -157,6 +157,8 @@ impl Tree {
             repeat_at: Some(cx.now + cx.view.config.gossip_interval / 2),
             expires_at: None,
         };
+        let has_relays = plan.hops.iter().any(|hop| hop.relay.is_some());
+        cx.metrics.mechanisms.planned_trees += u64::from(has_relays);
         self.plan.insert(plan).assign_parents(cx);
     }
 

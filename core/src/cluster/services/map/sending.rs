@@ -36,7 +36,9 @@ pub(super) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPe
     let mut recipients = Cow::from(to);
     if to.iter().any(is_skipped) {
         recipients.to_mut().retain(|member| !is_skipped(member));
-        cx.transport.paths.dropped += (to.len() - recipients.len()) as u64;
+        let skipped = (to.len() - recipients.len()) as u64;
+        cx.transport.paths.dropped += skipped;
+        cx.metrics.mechanisms.skipped_members += skipped;
     }
     cx.transport.send_bulk(cx.now, &recipients, class, Bulk::new(&Frame::Map(message)));
 }
