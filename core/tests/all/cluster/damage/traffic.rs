@@ -1,6 +1,9 @@
 //! Three endpoints join, use every service and leave, while a script damages their datagrams. The
 //! fuzz target `traffic` shares this module.
 //!
+//! Datagrams travel in *batches*, as between sockets with offload, so the endpoints also join runs of
+//! damaged datagrams.
+//!
 //! The endpoints have no key, since encryption would stop all damage before it reaches a decoder.
 
 use std::collections::BTreeSet;
@@ -14,6 +17,7 @@ use rumormill_core::cluster::placement::Options;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::{Config, Endpoint, Event, Outcome, Output, Recipients, Requirement};
 use rumormill_core::protocols::search::Mode;
+use rumormill_core::unstable::mechanisms;
 use rumormill_core::{Epoch, SocketPeer};
 
 use super::mail::Mail;
@@ -34,41 +38,84 @@ const STEPS: usize = DEPARTURE + (NODES + 1) * STAGGER;
 /// A node that has more outputs or datagrams in one step is taken to loop for ever.
 const BURST: usize = 100_000;
 
+/// The most datagrams in a batch.
+const BATCH: usize = 64;
+
+type Batch = Vec<Vec<u8>>;
+
 #[derive(Default)]
 pub(crate) struct Report {
-    /// The number of damaged datagrams.
+    /// The number of datagrams whose bytes were damaged.
     pub(crate) damaged: u64,
+    /// The number of datagrams that were removed, repeated or moved within a batch of several.
+    pub(crate) displaced: u64,
+    /// The number of runs that the receivers have joined.
+    pub(crate) joined_runs: u64,
     /// The number of datagrams that their receivers have dropped.
     pub(crate) dropped: u64,
     /// The services that have yielded a result.
     pub(crate) services: BTreeSet<&'static str>,
 }
 
-/// Each four bytes of `script` damage one datagram. They give the number of datagrams to spare
-/// first, the kind of damage, its position and a value.
+/// Each four bytes of a script damage one datagram. They give the number of datagrams to spare first,
+/// the kind of damage, its position and a value.
+struct Script<'a> {
+    entries: &'a [[u8; 4]],
+    /// The number of datagrams that have passed since the latest damage.
+    spared: u8,
+}
+
+impl Script<'_> {
+    /// Returns what arrives of a batch.
+    fn apply(&mut self, batch: Batch, report: &mut Report) -> Batch {
+        let is_single = batch.len() == 1;
+        let mut arriving = Batch::new();
+        for mut datagram in batch {
+            match self.next_damage() {
+                None => arriving.push(datagram),
+                Some([kind, position, value]) if is_single || kind < 128 => {
+                    damage(&mut datagram, kind, position, value);
+                    arriving.push(datagram);
+                    report.damaged += 1;
+                }
+                Some([kind, position, _]) => {
+                    displace(&mut arriving, datagram, kind, position);
+                    report.displaced += 1;
+                }
+            }
+        }
+        arriving
+    }
+
+    /// The damage to the next datagram, unless that datagram is spared.
+    fn next_damage(&mut self) -> Option<[u8; 3]> {
+        let (&[to_spare, kind, position, value], rest) = self.entries.split_first()?;
+        if self.spared < to_spare % 64 {
+            self.spared += 1;
+            return None;
+        }
+        *self = Self { entries: rest, spared: 0 };
+        Some([kind, position, value])
+    }
+}
+
+/// Runs the endpoints under a [`Script`].
 ///
 /// # Panics
 /// If an endpoint panics, has endless output, or does not leave by its deadline.
 pub(crate) fn run(script: &[u8]) -> Report {
-    let mut script = script.as_chunks::<4>().0.iter().peekable();
-    let mut spared = 0_u8;
+    let mut script = Script { entries: script.as_chunks().0, spared: 0 };
     let mut report = Report::default();
     let mut nodes = Vec::from_iter((0..NODES).map(start));
-    let mut in_flight = Vec::<(SocketAddr, SocketAddr, Vec<u8>)>::new();
+    let mut in_flight = Vec::<(SocketAddr, SocketAddr, Batch)>::new();
     for step in 0..STEPS {
         let now = STEP * step as u32;
-        for (from, to, mut datagram) in mem::take(&mut in_flight) {
+        for (from, to, batch) in mem::take(&mut in_flight) {
             let is_receiver = |it: &&mut Endpoint| it.id().address() == to && !it.is_closed();
             let Some(node) = nodes.iter_mut().find(is_receiver) else { continue };
-            if let Some(&[_, kind, position, value]) = script.next_if(|it| it[0] % 64 <= spared) {
-                damage(&mut datagram, kind, position, value);
-                report.damaged += 1;
-                spared = 0;
-            } else {
-                spared = spared.saturating_add(1);
-            }
-            node.handle_datagram(now, from, &mut datagram);
-            report.dropped += u64::from(node.last_dropped().is_some());
+            let mut batch = script.apply(batch, &mut report);
+            let datagrams = &mut batch.iter_mut().map(Vec::as_mut_slice);
+            node.handle_datagrams(now, from, datagrams, &mut |_| report.dropped += 1);
         }
         for (index, node) in nodes.iter_mut().enumerate() {
             node.handle_timeout(now);
@@ -82,13 +129,15 @@ pub(crate) fn run(script: &[u8]) -> Report {
             }
             drain(|| node.poll(now).map(|it| report.services.extend(handle(node, now, it))));
             drain(|| {
-                let transmit = node.poll_transmit(1)?;
-                in_flight.push((address(index), transmit.destination, transmit.contents.to_vec()));
+                let transmit = node.poll_transmit(BATCH)?;
+                let batch = transmit.datagrams().map(<[u8]>::to_vec).collect();
+                in_flight.push((address(index), transmit.destination, batch));
                 Some(())
             });
         }
     }
     assert!(nodes.iter().all(Endpoint::is_closed), "a node has not left by its deadline");
+    report.joined_runs = nodes.iter().map(|it| mechanisms::used_by(it).joined_runs).sum();
     report
 }
 
@@ -132,9 +181,18 @@ fn damage(datagram: &mut Vec<u8>, kind: u8, position: u8, value: u8) {
     }
 }
 
-/// Makes one request, which the node may refuse. Every third payload needs several datagrams.
+/// Drops a datagram, repeats it, or lets it overtake some of those that are `arriving` before it.
+fn displace(arriving: &mut Batch, datagram: Vec<u8>, kind: u8, position: u8) {
+    match kind % 3 {
+        0 => {}
+        1 => arriving.extend([datagram.clone(), datagram]),
+        _ => arriving.insert(usize::from(position) % arriving.len().max(1), datagram),
+    }
+}
+
+/// Makes one request, which the node may refuse. Every third payload fills a batch of several datagrams.
 fn request(node: &mut Endpoint, now: Duration, turn: usize) {
-    let payload = Bytes::from(vec![1; [3, 30, 2500][turn % 3]]);
+    let payload = Bytes::from(vec![1; [3, 30, 6000][turn % 3]]);
     let key = format!("key/{}", turn % 7);
     let all = Requirement::default();
     let _is_accepted = match turn % 11 {
