@@ -4,6 +4,17 @@ use std::process::Command;
 
 use serde_json::Value;
 
+/// The mechanisms outside the model checker that only heavy traffic brings into play, and their checks.
+const MECHANISMS: [&str; 7] = [
+    "runs of datagrams joined",
+    "broadcast trees planned",
+    "members skipped by a batch of writes",
+    "replicas that began to lag",
+    "marks of lagging replicas checked",
+    "departures that waited for a replica",
+    "departures whose writes were looked for elsewhere",
+];
+
 /// The output of a run that passes.
 fn stress(arguments: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
@@ -13,11 +24,28 @@ fn stress(arguments: &[&str]) -> String {
     out
 }
 
+/// Runs a seed that has once shown a bug. Another style of driver would change that run.
+fn assert_passes(seed: u64) {
+    let output = stress(&["--seed", &seed.to_string(), "--runs=1", "--driver=plain"]);
+    assert!(output.contains("no violation"), "{output}");
+}
+
+/// Runs the first seeds. Each of the [`MECHANISMS`] must occur in a hundredth of them.
+fn sweep(runs: u64) -> Value {
+    let output = stress(&["--runs", &runs.to_string(), "--json"]);
+    let report: Value = serde_json::from_str(&output).expect("a document");
+    assert_eq!(report["runs"], runs);
+    for mechanism in MECHANISMS {
+        let runs_with = &report["runs_with"][mechanism];
+        assert!(runs_with.as_u64() >= Some(runs / 100), "{runs_with} runs have {mechanism}");
+    }
+    report
+}
+
 #[test]
 #[ignore = "takes minutes; `.ci/full stress` runs it"]
 fn no_seed_violates_an_invariant_and_every_fault_occurs() {
-    let report: Value = serde_json::from_str(&stress(&["--json"])).expect("a document");
-    assert_eq!(report["runs"], 1000);
+    let report = sweep(1000);
     let counts = report["coverage"].as_object().expect("counters");
     assert!(counts.len() > 30 && counts.values().all(|count| count != 0), "{report:#}");
 }
@@ -25,7 +53,7 @@ fn no_seed_violates_an_invariant_and_every_fault_occurs() {
 #[test]
 #[ignore = "slow; `.ci/run stress` runs it"]
 fn the_first_two_hundred_seeds_violate_no_invariant() {
-    assert!(stress(&["--runs", "200"]).ends_with("no violation in 200 runs\n"));
+    assert_eq!(sweep(200)["holds"], true);
 }
 
 #[test]
@@ -47,7 +75,8 @@ fn restarted_nodes_that_a_virtual_seed_misleads_find_their_cluster() {
 #[test]
 fn duplicates_do_not_multiply_the_walks_of_a_search() {
     let report: Value =
-        serde_json::from_str(&stress(&["--seed=4311", "--runs=1", "--json"])).expect("a document");
+        serde_json::from_str(&stress(&["--seed=4311", "--runs=1", "--driver=plain", "--json"]))
+            .expect("a document");
     let duplicates = report["coverage"]["datagrams duplicated"].as_u64().expect("a count");
     assert!((500..50_000).contains(&duplicates), "{duplicates}");
 }
@@ -55,49 +84,49 @@ fn duplicates_do_not_multiply_the_walks_of_a_search() {
 /// In this seed, a node learns by gossip that a failed owner of shards was forgotten.
 #[test]
 fn owners_follow_a_change_of_the_list_that_has_no_notice() {
-    assert!(stress(&["--seed=5365", "--runs=1"]).contains("no violation"));
+    assert_passes(5365);
 }
 
 /// In this seed, a relay with a slow uplink returns from its bypass, and so do its children in the same zone.
 #[test]
 fn the_children_of_a_slow_relay_do_not_excuse_it() {
-    assert!(stress(&["--seed=9319", "--runs=1"]).contains("no violation"));
+    assert_passes(9319);
 }
 
 /// In this seed, a subscriber's acknowledgement waits behind its own publication for the stall timeout.
 #[test]
 fn a_subscriber_with_a_busy_uplink_is_not_skipped() {
-    assert!(stress(&["--seed=59751", "--runs=1"]).contains("no violation"));
+    assert_passes(59751);
 }
 
 /// In this seed, a replica lags behind a relay with a slow uplink, and begins to fetch from that relay.
 #[test]
 fn a_lagging_replica_leaves_a_slow_source() {
-    assert!(stress(&["--seed=2459", "--runs=1"]).contains("no violation"));
+    assert_passes(2459);
 }
 
 /// In this seed, a replica lags behind a relay with a slow downlink, which has its zone's first turn to fetch.
 #[test]
 fn a_lagging_replica_does_not_wait_for_the_turn_of_a_slow_member() {
-    assert!(stress(&["--seed=6539", "--runs=1"]).contains("no violation"));
+    assert_passes(6539);
 }
 
 /// In this seed, the relay of a zone crashes, and random digests do not lead to the zone's complete replicas.
 #[test]
 fn a_lagging_replica_looks_for_a_source_in_its_zone() {
-    assert!(stress(&["--seed=9679", "--runs=1"]).contains("no violation"));
+    assert_passes(9679);
 }
 
 /// In this seed, the relay of a zone has a slow uplink, and keeps its place because all its children lag.
 #[test]
 fn a_zone_catches_up_around_its_slow_relay() {
-    assert!(stress(&["--seed=7939", "--runs=1"]).contains("no violation"));
+    assert_passes(7939);
 }
 
 /// In this seed, a node of a minority first marks its answers when the partition has just healed.
 #[test]
 fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
-    assert!(stress(&["--seed=3098", "--runs=1"]).contains("no violation"));
+    assert_passes(3098);
 }
 
 #[test]

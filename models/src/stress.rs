@@ -32,7 +32,9 @@ pub use violation::{Invariant, Violation};
 /// Items that only the `rumormill` command needs. They may change in any release.
 #[doc(hidden)]
 pub mod unstable {
+    pub use super::generate::driver::with_driver;
     pub use super::generate::enumeration::Bound;
+    pub use super::scenario::Style;
 }
 
 /// The result of a scenario.

@@ -8,7 +8,7 @@ use std::thread;
 
 use anyhow::Result;
 use clap::Args;
-use rumormill::models::stress::unstable::Bound;
+use rumormill::models::stress::unstable::{Bound, Style, with_driver};
 use rumormill::models::stress::{Coverage, Invariant, Scenario};
 use serde::Serialize;
 
@@ -38,6 +38,9 @@ pub(crate) struct Arguments {
     /// Instead of seeds, run short scripts with every placement of 1 or 2 faults
     #[arg(long, value_name = "COUNT", value_parser = bound, conflicts_with_all = ["seed", "runs"])]
     faults: Option<Bound>,
+    /// Drive the nodes in this style, whichever the seed draws. It keeps the run of a known seed.
+    #[arg(long, hide = true, value_parser = style, conflicts_with = "faults")]
+    driver: Option<Style>,
     /// How many seeds run at a time [default: the number of processors]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
@@ -57,6 +60,15 @@ fn bound(text: &str) -> Result<Bound, &'static str> {
     }
 }
 
+fn style(text: &str) -> Result<Style, &'static str> {
+    match text {
+        "plain" => Ok(Style::Plain),
+        "poll" => Ok(Style::Poll),
+        "adapter" => Ok(Style::Adapter),
+        _ => Err("expected plain, poll or adapter"),
+    }
+}
+
 #[derive(Serialize)]
 struct Report {
     holds: bool,
@@ -70,26 +82,29 @@ struct Report {
     /// The shrunk scenario of the first failure, in lines.
     counterexample: Vec<String>,
     coverage: BTreeMap<&'static str, u64>,
+    /// For each counter of `coverage`, the number of runs that have raised it.
+    runs_with: BTreeMap<&'static str, u64>,
 }
 
 #[derive(Default)]
 struct Sweep {
     runs: u64,
     coverage: Coverage,
+    runs_with: BTreeMap<&'static str, u64>,
     failures: BTreeMap<u64, (Invariant, Scenario)>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
-    let Sweep { runs, coverage, failures } = arguments.sweep();
+    let Sweep { runs, coverage, runs_with, failures } = arguments.sweep();
     let mut counterexample = Vec::new();
     let mut exhausted = None;
     let mut holds = failures.is_empty();
     if let Some((first, (_, scenario))) = failures.first_key_value() {
         let (unit, again) = match arguments.faults {
             Some(bound) => ("run", format!("stress --faults {}", bound as u8)),
-            None => ("seed", format!("stress --seed {first} --runs 1")),
+            None => ("seed", arguments.repetition(*first)),
         };
         failures.iter().for_each(|(number, (invariant, _))| {
             output.say(format_args!("{} {unit} {number}: {invariant}", mark(false)))
@@ -122,6 +137,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
         failures: failures.into_iter().map(|(number, it)| (number, it.0.to_string())).collect(),
         counterexample,
         coverage: coverage.counts().collect(),
+        runs_with,
     })?;
     Ok(Outcome::of(holds))
 }
@@ -132,8 +148,21 @@ impl Arguments {
         let seeds = (0..self.runs.get()).map(|index| self.seed.wrapping_add(index));
         match self.faults {
             Some(bound) => Box::new((0..).zip(bound.scenarios())),
-            None => Box::new(seeds.map(|seed| (seed, Scenario::draw(seed)))),
+            None => Box::new(seeds.map(|seed| (seed, self.draw(seed)))),
         }
+    }
+
+    fn draw(&self, seed: u64) -> Scenario {
+        match self.driver {
+            Some(style) => with_driver(Scenario::draw(seed), style),
+            None => Scenario::draw(seed),
+        }
+    }
+
+    /// The arguments that run one seed again.
+    fn repetition(&self, seed: u64) -> String {
+        let driver = self.driver.map(|style| format!(" --driver {style:?}").to_lowercase());
+        format!("stress --seed {seed} --runs 1{}", driver.unwrap_or_default())
     }
 
     /// Runs the scenarios in parallel. They are taken in order, so the first failure does not
@@ -162,6 +191,9 @@ impl Arguments {
             for (number, scenario, run) in finished {
                 sweep.runs += 1;
                 sweep.coverage += &run.coverage;
+                for (name, times) in run.coverage.counts() {
+                    *sweep.runs_with.entry(name).or_default() += u64::from(times > 0);
+                }
                 sweep.failures.extend(run.violation.map(|it| (number, (it.invariant, scenario))));
                 progress.show(|_| format!("{}{total} runs", count(sweep.runs)));
             }

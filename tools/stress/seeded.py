@@ -42,12 +42,17 @@ class Bug(NamedTuple):
     search: str = "--seed=0"
 
 
+def known(seed: int) -> str:
+    """A search from a seed that shows a rare bug. Another style of driver would change its run."""
+    return f"--seed={seed} --driver=plain"
+
+
 BUGS = {
     "a-publisher-waits-for-the-slowest": Bug(
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
     ),
     "a-writer-waits-for-the-slowest": Bug(
-        "cluster/services/map/pacing.rs", "2 * late <= recipients", "false", search="--seed=319"
+        "cluster/services/map/pacing.rs", "2 * late <= recipients", "false", search=known(319)
     ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/view.rs",
@@ -78,7 +83,7 @@ BUGS = {
         "cluster/lifecycle/view.rs",
         "self.machine.may_be_restarting()",
         "false",
-        search="--seed=3028",
+        search=known(3028),
     ),
     "restarted-seeds-found-at-once": Bug(
         "protocols/lifecycle.rs",
@@ -92,7 +97,7 @@ BUGS = {
         "self.lost(view).all(|it| self.backend(&it).is_some())",
     ),
     "survivors-blame-themselves": Bug(
-        "protocols/roll_call.rs", "list.lacks_relays()", "false", search="--seed=3078"
+        "protocols/roll_call.rs", "list.lacks_relays()", "false", search=known(3078)
     ),
     "a-member-recovers-without-joining": Bug(
         "cluster/view.rs", "if is_new { Event::Joined } else { event }", "event"
@@ -127,19 +132,19 @@ BUGS = {
         "protocols/streams/flow_control.rs",
         "self.accepts && *quiet < self.settings.patience",
         "true",
-        search="--seed=5202",
+        search=known(5202),
     ),
     "a-message-is-released-early": Bug(
         "protocols/streams/stability.rs",
         "self.silent <= u16::from(patience)",
         "false",
-        search="--seed=888",
+        search=known(888),
     ),
     "streams-never-age": Bug(
         "protocols/streams.rs",
         "stream.silence = silence",
         "stream.silence = 0",
-        search="--seed=3830",
+        search=known(3830),
     ),
     "a-dead-subscriber-stays": Bug(
         "protocols/streams.rs",
@@ -150,13 +155,13 @@ BUGS = {
             "stream.subscribers.iter().any(|it| it.peer == member)",
             "false",
         ),
-        search="--seed=7486",
+        search=known(7486),
     ),
     "a-restarted-seed-is-synchronised": Bug(
         "cluster/services/map/starting.rs",
         "has_majority && !lifecycle.machine.may_be_restarting()",
         "true",
-        search="--seed=3606",
+        search=known(3606),
     ),
     "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
     "dead-versions-return": Bug("protocols/map/replica.rs", "self.seen.insert(dots)", "()"),
@@ -181,7 +186,7 @@ BUGS = {
         also=Bug("protocols/topics.rs", "self.links[&peer].confirmed < self.version", "false"),
     ),
     "a-gap-is-confirmed": Bug(
-        "protocols/topics/publishing.rs", "intact.contains(&number)", "true", search="--seed=3488"
+        "protocols/topics/publishing.rs", "intact.contains(&number)", "true", search=known(3488)
     ),
     "a-slow-subscription-pauses-no-publisher": Bug(
         "protocols/topics/subscribing.rs", "inbox.must_pause(pool, settings)", "false"
@@ -191,7 +196,7 @@ BUGS = {
         "!is_paused && !is_full || self.may_run_ahead(topic)",
         "self.links.values().all(|it| it.paused.is_empty())"
         " && (!is_full || self.may_run_ahead(topic))",
-        search="--seed=7629",
+        search=known(7629),
     ),
     "a-message-overtakes-a-batch": Bug(
         "cluster/services/topics/batching.rs", "self.holders.get(it).copied()", "None"
@@ -218,7 +223,7 @@ BUGS = {
         "cluster/services/placement/calling.rs",
         "error.may_have_run()",
         "false",
-        search="--seed=3615",
+        search=known(3615),
     ),
     "a-second-state-is-dropped": Bug(
         "protocols/handover.rs", "context.notify(Notice::Merge(shard, state))", "()"
@@ -227,10 +232,32 @@ BUGS = {
         "cluster/services/placement/silence.rs",
         "relays(cx.view, to)",
         "Vec::new()",
-        search="--seed=3175",
+        search=known(3175),
+    ),
+    "a-run-skips-a-lost-datagram": Bug(
+        "transport/run.rs",
+        "frame.strip_prefix(&self.predicted[..])",
+        "frame.starts_with(&self.predicted[..self.constant])"
+        ".then(|| frame.get(self.predicted.len()..)).flatten()",
+    ),
+    "poll-forgets-the-replies": Bug(
+        "cluster/endpoint/output.rs", "services.queries.readable.pop_first()", "None"
+    ),
+    "the-last-replica-leaves": Bug(
+        "cluster/services/map/succession.rs",
+        "self.members_with(Some(ReplicaState::Complete)).next()",
+        "self.replicas.iter().find(|(_, it)| it.is_some()).map(|(id, _)| *id)",
+    ),
+    "a-leaving-replica-is-a-successor": Bug(
+        "cluster/services/map/receiving.rs", "cx.lifecycle.is_leaving()", "false"
+    ),
+    "a-skipped-replica-is-told-late": Bug(
+        "cluster/services/map/polling.rs",
+        "Some(cx.now + interval)",
+        "Some(cx.now + 2 * interval)",
     ),
     "a-burst-is-a-black-hole": Bug(
-        "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=57970"
+        "protocols/path.rs", "sent.serial >= self.next_round", "true", search=known(57970)
     ),
 }
 
@@ -313,7 +340,8 @@ def seed() -> None:
 
 def is_found(name: str) -> bool:
     """Runs the command with one bug, and prints what it finds."""
-    command = [str(COPY.parent / "debug/rumormill"), "stress", "--json", BUGS[name].search]
+    command = [str(COPY.parent / "debug/rumormill"), "stress", "--json"]
+    command += BUGS[name].search.split()
     start = time.monotonic()
     environment = os.environ | {"SEEDED_BUG": name}
     done = subprocess.run(command, env=environment, capture_output=True, timeout=TIMEOUT)

@@ -9,6 +9,7 @@
 //! and [`shrink`] simplifies a failing scenario.
 
 mod addresses;
+pub(super) mod driver;
 pub(super) mod enumeration;
 mod hosted;
 mod isolation;
@@ -21,6 +22,7 @@ mod scripts;
 mod searches;
 mod services;
 mod shrink;
+mod slow_replicas;
 mod virtual_seed;
 
 use std::ops::RangeInclusive;
@@ -72,7 +74,7 @@ impl Scenario {
     /// Generates the scenario for this random seed.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
-        Self::draw_settings_and_steps(seed).with_mtus()
+        Self::draw_settings_and_steps(seed).with_mtus().with_random_driver()
     }
 
     fn draw_settings_and_steps(seed: u64) -> Self {
@@ -98,6 +100,11 @@ impl Scenario {
         // Another seed in 50 tests joins through a load balancer.
         if seed % 50 == 44 {
             draw.virtual_seed();
+            return draw.scenario;
+        }
+        // One seed in 25 tests replicas that a writer leaves behind.
+        if seed % 25 == 12 {
+            draw.slow_replicas();
             return draw.scenario;
         }
         let is_overlay = seed % 10 == 3;

@@ -18,6 +18,7 @@ pub(crate) mod convergence;
 pub(crate) mod freshness;
 pub(crate) mod history;
 pub(crate) mod isolation;
+pub(crate) mod lagging;
 pub(crate) mod limits;
 pub(crate) mod map;
 pub(crate) mod membership;
@@ -27,11 +28,13 @@ pub(crate) mod placement;
 pub(crate) mod queries;
 mod rotation;
 pub(crate) mod searches;
+mod succession;
 pub(crate) mod topics;
 
 use self::broadcast::BroadcastOracle;
 use self::catching_up::CatchUpOracle;
 use self::freshness::FreshnessOracle;
+use self::lagging::LagOracle;
 use self::map::MapOracle;
 use self::membership::MembershipOracle;
 use self::overlay::OverlayOracle;
@@ -40,6 +43,7 @@ use self::placement::PlacementOracle;
 use self::queries::QueryOracle;
 use self::rotation::RotationOracle;
 use self::searches::SearchOracle;
+use self::succession::SuccessionOracle;
 use self::topics::TopicOracle;
 use super::sim::cluster::Cluster;
 use super::sim::process::State;
@@ -50,6 +54,7 @@ pub(crate) struct Oracles {
     pub(crate) broadcast: BroadcastOracle,
     pub(crate) catch_up: CatchUpOracle,
     pub(crate) freshness: FreshnessOracle,
+    pub(crate) lag: LagOracle,
     pub(crate) map: MapOracle,
     pub(crate) membership: MembershipOracle,
     pub(crate) overlay: OverlayOracle,
@@ -58,6 +63,7 @@ pub(crate) struct Oracles {
     pub(crate) queries: QueryOracle,
     pub(crate) rotation: RotationOracle,
     pub(crate) searches: SearchOracle,
+    pub(crate) succession: SuccessionOracle,
     pub(crate) topics: TopicOracle,
 }
 

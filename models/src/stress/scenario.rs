@@ -34,6 +34,9 @@ pub struct Scenario {
     /// as seed nodes.
     pub(super) has_virtual_seed: bool,
     pub(super) config: Config,
+    pub(super) driver: Style,
+    /// Whether the nodes leave by `drain_and_leave`, which has no firm deadline.
+    pub(super) drains: bool,
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
@@ -62,6 +65,18 @@ pub struct Scenario {
     /// The steps, ordered by time. An impossible step, such as the crash of a stopped node, is
     /// skipped.
     pub(super) steps: Vec<Step>,
+}
+
+/// The calls by which the processes drive their endpoints.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Style {
+    /// One datagram at a time, and each service's own `poll_*` method.
+    Plain,
+    /// One datagram at a time, and `Endpoint::poll` for all output, as the guide for embedders
+    /// recommends.
+    Poll,
+    /// Batches of datagrams, of messages and of publications, as in the tokio adapter.
+    Adapter,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -228,6 +243,8 @@ impl Scenario {
             is_chained: false,
             has_virtual_seed: false,
             config: Config::default(),
+            driver: Style::Plain,
+            drains: false,
             is_encrypted: false,
             has_drift: false,
             has_port_mapping: false,
@@ -390,6 +407,9 @@ impl fmt::Display for Scenario {
         let mapped = Vec::from_iter((0..self.nodes).filter(|node| self.is_mapped(*node, 0)));
         for (differs, setting) in [
             (!self.late.is_empty(), format!("not started: {}", self.names(&self.late))),
+            (self.driver == Style::Poll, "the nodes are read by Endpoint::poll".into()),
+            (self.driver == Style::Adapter, "the nodes send and receive in batches".into()),
+            (self.drains, "a node leaves without a firm deadline".into()),
             (self.is_chained, "each other node joins through the one before it".into()),
             (
                 self.has_port_mapping,

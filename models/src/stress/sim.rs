@@ -1,7 +1,7 @@
 //! The discrete-event simulation that runs a scenario.
 //!
 //! A *process* is one run of a node, from start to stop. The [`Cluster`] holds the processes and
-//! the simulated time. [`ClusterSim`] carries their datagrams, and gives a process a *turn* after
+//! the simulated time. [`ClusterSim`] carries their [`traffic`], and gives a process a *turn* after
 //! each input.
 //!
 //! In a turn, the [`workload`] uses the node as an application would. It passes all results to the
@@ -12,13 +12,16 @@ mod audience;
 mod balancer;
 pub(crate) mod cluster;
 mod disk;
+mod driver;
 mod events;
 mod knowledge;
 mod lifecycle;
 mod network;
 pub(crate) mod process;
 mod recovery;
+mod socket;
 mod steps;
+mod traffic;
 pub(crate) mod workload;
 
 use std::collections::BTreeMap;
@@ -26,11 +29,13 @@ use std::net::SocketAddr;
 use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
+use rumormill_core::unstable::mechanisms;
+
 use self::cluster::{Cluster, Due};
 use self::network::Network;
 use self::process::{Pid, State};
+use self::traffic::Datagram;
 use self::workload::load::WARM_UP;
-use super::coverage::Counter;
 use super::hosted::Monitor;
 use super::oracles::{Oracles, limits, membership};
 use super::scenario::Action;
@@ -57,12 +62,6 @@ pub(crate) struct ClusterSim<'a> {
     last_epoch: u64,
     /// Whether the last node starts with a small map capacity. This is reset when the faults end.
     has_small_node: bool,
-}
-
-struct Datagram {
-    from: SocketAddr,
-    to: SocketAddr,
-    bytes: Vec<u8>,
 }
 
 impl<'a> ClusterSim<'a> {
@@ -145,43 +144,6 @@ impl<'a> ClusterSim<'a> {
         Ok(())
     }
 
-    /// Delivers a datagram, unless a NAT drops it. If the receiver is paused, delivery is postponed
-    /// until the pause ends.
-    fn arrive(&mut self, number: u32) -> Verdict {
-        let Datagram { from, to, mut bytes } =
-            self.datagrams.take(number).expect("it is in flight");
-        let Some(&pid) = self.addresses.get(&to) else { return Ok(()) };
-        self.oracles.topics.check_datagram(&self.cluster, pid, &bytes)?;
-        let process = &mut self.cluster.processes[pid];
-        match &process.nat {
-            Some(nat) if nat.public != to && !process.is_client() => {
-                self.cluster.coverage.count(Counter::Mapped)
-            }
-            Some(nat) if nat.public != to || !nat.open.contains(&from) => {
-                self.cluster.last_nat_drop = Some(self.cluster.now);
-                return Ok(());
-            }
-            // The NAT lets the datagram through. This is the usual case, since members send to a
-            // client only in reply.
-            Some(_) => self.cluster.coverage.count(Counter::Nat),
-            None => {}
-        }
-        if process.paused_until > self.cluster.now {
-            let (at, number) =
-                (process.paused_until, self.datagrams.put(Datagram { from, to, bytes }));
-            self.cluster.schedule(at, Due::Arrival(number));
-        } else if process.state != State::Stopped {
-            self.oracles.freshness.on_datagram(pid, self.cluster.now);
-            process.endpoint.handle_datagram(
-                process.clock.read(self.cluster.now),
-                from,
-                &mut bytes,
-            );
-            self.turn(pid)?;
-        }
-        Ok(())
-    }
-
     /// Does what a driver does after each input: fires timers, runs the application, sends
     /// datagrams, and schedules the next wake-up.
     fn turn(&mut self, pid: Pid) -> Verdict {
@@ -192,7 +154,10 @@ impl<'a> ClusterSim<'a> {
             self.cluster.wake(pid, self.cluster.now);
             return Ok(());
         }
+        self.receive(pid);
+        let process = &mut self.cluster.processes[pid];
         process.endpoint.handle_timeout(process.clock.read(self.cluster.now));
+        process.has_awaited_replica |= mechanisms::awaits_replica(&process.endpoint);
         self.notice_readiness(pid);
         self.run_application(pid)?;
         self.transmit(pid);
@@ -207,9 +172,14 @@ impl<'a> ClusterSim<'a> {
             self.leave(pid);
         }
         let process = &self.cluster.processes[pid];
+        if process.socket.is_readable() || process.unread.has_polled_output() {
+            self.cluster.wake(pid, self.cluster.now);
+            return Ok(());
+        }
         let Some(deadline) = process.endpoint.poll_timeout() else {
             self.stop(pid);
             self.oracles.map.check_flushed_writes(&self.cluster, pid)?;
+            self.oracles.succession.check_departure(&self.cluster, &self.oracles.map, pid)?;
             return self.oracles.broadcast.check_departure(&self.cluster, pid);
         };
         let reads_at = if process.inbox.is_empty() { Duration::MAX } else { process.reads_at };
@@ -227,7 +197,7 @@ impl<'a> ClusterSim<'a> {
         let Self { cluster, oracles, monitor, .. } = self;
         workload::broadcast::send(cluster, &mut oracles.broadcast, pid)?;
         workload::load::turn(cluster, oracles, pid)?;
-        workload::map::turn(cluster, &mut oracles.map, pid)?;
+        workload::map::turn(cluster, oracles, pid)?;
         oracles.catch_up.check(cluster, &oracles.map, pid)?;
         workload::topics::turn(cluster, &mut oracles.topics, pid)?;
         workload::queries::turn(cluster, &mut oracles.queries, pid)?;
@@ -239,48 +209,10 @@ impl<'a> ClusterSim<'a> {
             cluster.wake(pid, commits_at);
         }
         events::handle(cluster, oracles, monitor.as_ref(), pid)?;
+        oracles.lag.check(cluster, &oracles.map, pid)?;
         workload::searches::turn(cluster, &mut oracles.searches, pid)?;
         workload::placement::turn(cluster, &mut oracles.placement, pid)?;
         workload::broadcast::read(cluster, &mut oracles.broadcast, pid)
-    }
-
-    fn transmit(&mut self, pid: Pid) {
-        let (from, node) =
-            (self.cluster.processes[pid].public_address(), self.cluster.processes[pid].node);
-        while let Some(transmit) = self.cluster.processes[pid].endpoint.poll_transmit(1) {
-            let (to, bytes) = (transmit.destination, transmit.contents.to_vec());
-            let (dont_fragment, is_data) = (transmit.dont_fragment, transmit.is_paced);
-            if let Some(nat) = &mut self.cluster.processes[pid].nat {
-                nat.open.insert(to);
-            }
-            let to =
-                if to == balancer::ADDRESS { balancer::pick(&mut self.cluster, pid) } else { to };
-            let Some(&receiver) = self.addresses.get(&to) else { continue };
-            let path = (node, self.cluster.processes[receiver].node);
-            if dont_fragment && !self.passes_mtu(path, bytes.len(), is_data) {
-                continue;
-            }
-            for at in
-                self.network.arrivals(self.cluster.now, path, bytes.len(), &self.cluster.coverage)
-            {
-                let number = self.datagrams.put(Datagram { from, to, bytes: bytes.clone() });
-                self.cluster.schedule(at, Due::Arrival(number));
-            }
-        }
-    }
-
-    /// Whether a datagram fits the MTU of its link. This matters only for large datagrams that must
-    /// not be fragmented: bundled data (`is_data`), and the probes of path MTU discovery.
-    fn passes_mtu(&self, path: (usize, usize), length: usize, is_data: bool) -> bool {
-        let Cluster { scenario, now, coverage, .. } = &self.cluster;
-        let fits = length <= scenario.longest_datagram(*now, path);
-        match (is_data, fits) {
-            (true, true) => coverage.count(Counter::Bundled),
-            (true, false) => coverage.count(Counter::BundleTooLong),
-            (false, false) => coverage.count(Counter::ProbeTooLong),
-            (false, true) => {}
-        }
-        fits
     }
 
     fn audit(&mut self) -> Verdict {

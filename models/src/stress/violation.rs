@@ -89,6 +89,12 @@ pub enum Invariant {
     /// A node that leaves without a hard deadline hands over all its shards, provided that it can
     /// reach a member that accepts them. If it cannot, it stops the shards.
     Departure,
+    /// While members only leave in order and a reachable member stays, each write of the map remains
+    /// on some replica, or the leaving node reports the loss.
+    Succession,
+    /// While a busy writer's polls arrive, a replica that the writer has left behind soon marks its
+    /// reads as stale.
+    Lag,
 }
 
 /// An invariant that does not hold.
@@ -152,6 +158,8 @@ impl fmt::Display for Invariant {
             Self::Shards => "after the faults, each shard is at its owner with all its states",
             Self::Freshness => "a node marks its answers while it is cut off, and not afterwards",
             Self::Departure => "a departure with a reachable taker loses no shard",
+            Self::Succession => "the last complete replica stays, or reports the loss",
+            Self::Lag => "a replica that was left behind marks its reads",
             Self::NoPanic => "the node does not panic",
         })
     }

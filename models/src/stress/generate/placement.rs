@@ -60,6 +60,7 @@ impl Generator {
     }
 
     pub(super) fn use_placement(&mut self) {
+        self.scenario.drains = true;
         self.scenario.sharding = Some(Sharding {
             shards: self.one_of(&[1, 4, 16, 64]),
             waits: self.one_in(4),

@@ -6,11 +6,12 @@ use std::time::Duration;
 use rumormill_core::cluster::{Config, Limits};
 
 use crate::stress::Scenario;
-use crate::stress::scenario::{Action, Fault, Replacement, Step};
+use crate::stress::scenario::{Action, Fault, Replacement, Step, Style};
 
 /// The simplifications of the settings.
 const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.config.overlay = None,
+    |it| it.driver = Style::Plain,
     |it| it.is_encrypted = false,
     |it| it.has_drift = false,
     |it| it.has_port_mapping = false,

@@ -78,6 +78,10 @@ impl MapOracle {
         values.filter(|version| pids.iter().all(|pid| self.has(*pid, *version))).collect()
     }
 
+    pub(super) fn write(&self, version: Version) -> &Written {
+        &self.history.writes[version]
+    }
+
     pub(crate) fn next_version(&self) -> Version {
         self.history.writes.len()
     }

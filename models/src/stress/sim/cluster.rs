@@ -12,6 +12,7 @@ use rumormill_core::keys::{Key, KeyRing};
 
 use super::audience::Audiences;
 use super::disk::Disk;
+use super::driver::Driver;
 use super::knowledge::Knowledge;
 use super::process::{Pid, Pids, Process, State};
 use crate::simulate::{EventQueue, Source};
@@ -136,6 +137,12 @@ impl<'a> Cluster<'a> {
         live.map(|member| self.pid(member.id())).collect()
     }
 
+    /// Whether a process lists another as live.
+    pub(crate) fn lists(&self, pid: Pid, member: Pid) -> bool {
+        let listed = self.processes[pid].endpoint.member(self.processes[member].id());
+        listed.is_some_and(|it| it.is_live())
+    }
+
     /// Whether a member may have been unreachable at `time` or later. Member lists need time to
     /// recover, so an outage includes the `settling` time after the end of its fault.
     pub(crate) fn had_outage_since(&self, time: Duration) -> bool {
@@ -148,6 +155,11 @@ impl<'a> Cluster<'a> {
         self.audiences.is_calm(since)
             && is_settled
             && self.members().all(|it| self.processes[it].was_ready)
+    }
+
+    pub(crate) fn driver(&mut self, pid: Pid) -> Driver<'_> {
+        let Process { endpoint, unread, clock, .. } = &mut self.processes[pid];
+        Driver { style: self.scenario.driver, now: clock.read(self.now), node: endpoint, unread }
     }
 
     /// Schedules a process to run at `at`, unless it is already due earlier. A paused process runs

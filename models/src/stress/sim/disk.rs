@@ -65,13 +65,11 @@ impl Disk {
     }
 }
 
-/// Begins the commit that a process asks for, if any. `shown` is the current contents of its map.
-pub(super) fn begin_commit(cluster: &mut Cluster<'_>, pid: Pid, shown: &Shown) {
-    let process = &mut cluster.processes[pid];
-    if let (Some(commit), Some(latency)) = (process.endpoint.poll_commit(), cluster.scenario.disk) {
-        cluster.nodes[process.node].disk.commit =
-            Some((commit, shown.clone(), cluster.now + latency));
-    }
+/// Begins a commit that a process has asked for. `shown` is the contents of its map at that time.
+pub(super) fn begin_commit(cluster: &mut Cluster<'_>, pid: Pid, commit: Commit, shown: &Shown) {
+    let end = cluster.now + cluster.scenario.disk.expect("only a node with a disk commits");
+    let node = cluster.processes[pid].node;
+    cluster.nodes[node].disk.commit = Some((commit, shown.clone(), end));
 }
 
 /// Finishes the commit of a process if its time is up. A commit that is reported as failed may

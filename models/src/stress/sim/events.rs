@@ -24,7 +24,7 @@ pub(super) fn handle(
     monitor: Option<&Monitor<'_>>,
     pid: Pid,
 ) -> Verdict {
-    while let Some(event) = cluster.processes[pid].endpoint.poll_event() {
+    while let Some(event) = cluster.driver(pid).next_event() {
         oracles.membership.check_event(cluster, pid, &event)?;
         match &event {
             Event::Message { from, sequence, payload, .. } => {
@@ -89,7 +89,9 @@ pub(super) fn handle(
             Event::Warning(
                 warning @ (Warning::EpochReused(_)
                 | Warning::TimeWentBack(_)
-                | Warning::EqualEntropy(_)),
+                | Warning::EqualEntropy(_)
+                | Warning::JobOverdue { .. }
+                | Warning::KeysOverdue),
             ) => {
                 let name = &cluster.processes[pid].name;
                 return Err((
@@ -114,7 +116,11 @@ pub(super) fn handle(
                 cluster.coverage.count(Counter::Failed);
                 oracles.placement.on_failure(cluster, member.id());
             }
-            Event::Recovered(_) => cluster.coverage.count(Counter::Recovered),
+            Event::Joined(member) => oracles.lag.on_listed(cluster, pid, member.id()),
+            Event::Recovered(member) => {
+                cluster.coverage.count(Counter::Recovered);
+                oracles.lag.on_listed(cluster, pid, member.id());
+            }
             Event::Warning(Warning::SlowConsumer) => cluster.coverage.count(Counter::Backpressure),
             Event::Warning(Warning::Separation(_)) => cluster.coverage.count(Counter::Separation),
             _ => {}

@@ -10,6 +10,7 @@ use std::time::Duration;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
 use rumormill_core::keys::KeyRing;
 use rumormill_core::rand::RngExt;
+use rumormill_core::unstable::mechanisms;
 use rumormill_core::{Epoch, SocketPeer};
 
 use super::cluster::address;
@@ -42,7 +43,7 @@ impl ClusterSim<'_> {
         if let Some(previous) = previous {
             match self.cluster.processes[previous].state {
                 State::Running => return Ok(()),
-                State::Leaving => self.stop(previous),
+                State::Leaving => self.kill(previous),
                 State::Stopped => {}
             }
             let scenario = self.cluster.scenario;
@@ -265,9 +266,9 @@ impl ClusterSim<'_> {
         let process = &mut self.cluster.processes[pid];
         process.state = State::Leaving;
         let now = process.clock.read(self.cluster.now);
-        match self.cluster.scenario.sharding {
-            Some(_) => process.endpoint.drain_and_leave(now, FLUSH_TIMEOUT),
-            None => process.endpoint.leave(now, FLUSH_TIMEOUT),
+        match self.cluster.scenario.drains {
+            true => process.endpoint.drain_and_leave(now, FLUSH_TIMEOUT),
+            false => process.endpoint.leave(now, FLUSH_TIMEOUT),
         }
         if !process.is_client() {
             self.cluster.audiences.stop(self.cluster.now, pid);
@@ -277,8 +278,14 @@ impl ClusterSim<'_> {
         self.cluster.wake(pid, self.cluster.now);
     }
 
-    pub(super) fn crash(&mut self, pid: Pid) {
+    /// Stops a member that has not finished leaving.
+    fn kill(&mut self, pid: Pid) {
         self.stop(pid);
+        self.oracles.succession.on_crash(&self.oracles.map);
+    }
+
+    pub(super) fn crash(&mut self, pid: Pid) {
+        self.kill(pid);
         self.cluster.audiences.stop(self.cluster.now, pid);
         self.cluster.last_churn = self.cluster.now;
         self.cluster.knowledge.crashed.insert(pid);
@@ -298,6 +305,12 @@ impl ClusterSim<'_> {
         self.cluster.coverage.add(Counter::Indirect, metrics.indirect_acknowledgements);
         self.cluster.coverage.add(Counter::WritesRelayed, metrics.writes_relayed);
         self.cluster.coverage.add(Counter::CrossZone, metrics.cross_zone_bytes);
+        let used = mechanisms::used_by(&self.cluster.processes[pid].endpoint);
+        self.cluster.coverage.add(Counter::JoinedRuns, used.joined_runs);
+        self.cluster.coverage.add(Counter::PlannedTrees, used.planned_trees);
+        self.cluster.coverage.add(Counter::SkippedMembers, used.skipped_members);
+        let has_awaited_replica = self.cluster.processes[pid].has_awaited_replica;
+        self.cluster.coverage.add(Counter::AwaitedReplica, has_awaited_replica.into());
         let map = self.cluster.processes[pid].endpoint.map_status();
         self.cluster.coverage.add(Counter::Repaired, map.repairs);
         self.cluster.coverage.add(Counter::Unrepaired, map.incomplete_repairs);

@@ -12,6 +12,8 @@ use rumormill_core::cluster::placement::{Job, Shard};
 use rumormill_core::cluster::queries::RequestId;
 use rumormill_core::cluster::{Endpoint, Event};
 
+use super::driver::Unread;
+use super::socket::Socket;
 use super::workload::load::RunningLoad;
 use super::workload::map::MapUser;
 use super::workload::searches::SearchUser;
@@ -29,6 +31,8 @@ pub(crate) struct Process {
     /// The number of the process's node. For a client, the node through which it joins.
     pub(crate) node: usize,
     pub(crate) endpoint: Endpoint,
+    pub(crate) socket: Socket,
+    pub(crate) unread: Unread,
     pub(crate) state: State,
     pub(crate) clock: Clock,
     /// The earliest time for which a wake-up is scheduled.
@@ -40,6 +44,8 @@ pub(crate) struct Process {
     /// When the process first became ready.
     pub(crate) joined: Option<Duration>,
     pub(crate) stopped_at: Option<Duration>,
+    /// Whether the process has delayed its departure for another replica of the map.
+    pub(crate) has_awaited_replica: bool,
 
     /// The messages that the application still wants to broadcast.
     pub(crate) outbox: VecDeque<Burst>,
@@ -99,6 +105,8 @@ impl Process {
             node,
             map: MapUser::new(&mut endpoint),
             endpoint,
+            socket: Socket::default(),
+            unread: Unread::default(),
             state: State::Running,
             clock,
             wakes_at: Duration::MAX,
@@ -107,6 +115,7 @@ impl Process {
             was_ready: false,
             joined: None,
             stopped_at: None,
+            has_awaited_replica: false,
             outbox: VecDeque::new(),
             waiting_since: None,
             when_ready: Vec::new(),

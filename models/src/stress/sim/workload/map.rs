@@ -9,11 +9,13 @@ use rumormill_core::cluster::map::{Refusal, WatchId, Write, WriteError};
 
 use super::{TIMEOUT, requirement};
 use crate::stress::coverage::Counter;
+use crate::stress::oracles::Oracles;
 use crate::stress::oracles::history::{self, PLAIN, ephemeral_key};
 use crate::stress::oracles::map::MapOracle;
 use crate::stress::scenario::Writes;
 use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::disk;
+use crate::stress::sim::driver::MapOutput;
 use crate::stress::sim::process::{Pid, State};
 use crate::stress::violation::{Failure, Verdict};
 
@@ -54,30 +56,35 @@ pub(crate) fn put_ephemeral(cluster: &mut Cluster<'_>, pid: Pid) {
     cluster.wake(pid, cluster.now);
 }
 
-pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Verdict {
-    disk::finish_commit(cluster, oracle, pid);
-    read_watch(cluster, oracle, pid)?;
-    write(cluster, oracle, pid)?;
-    oracle.count_holder(cluster, pid, false);
-    oracle.check_first_synchronization(cluster, pid)?;
-    disk::begin_commit(cluster, pid, oracle.shown(pid));
+pub(crate) fn turn(cluster: &mut Cluster<'_>, oracles: &mut Oracles, pid: Pid) -> Verdict {
+    disk::finish_commit(cluster, &mut oracles.map, pid);
+    read_watch(cluster, &mut oracles.map, pid)?;
+    write(cluster, oracles, pid)?;
+    oracles.map.count_holder(cluster, pid, false);
+    oracles.map.check_first_synchronization(cluster, pid)?;
+    if let Some(commit) = cluster.driver(pid).next_commit() {
+        disk::begin_commit(cluster, pid, commit, oracles.map.shown(pid));
+    }
     Ok(())
 }
 
 fn read_watch(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Verdict {
     let watch = cluster.processes[pid].map.watch;
-    while let Some(change) = cluster.processes[pid].endpoint.poll_watch(watch) {
-        oracle.check_change(cluster, pid, change)?;
+    while let Some(output) = cluster.driver(pid).next_of_map(watch) {
+        match output {
+            MapOutput::Change(change) => oracle.check_change(cluster, pid, change)?,
+            MapOutput::Commit(it) => disk::begin_commit(cluster, pid, it, oracle.shown(pid)),
+        }
     }
     Ok(())
 }
 
 /// Writes until the node refuses.
-fn write(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Verdict {
+fn write(cluster: &mut Cluster<'_>, oracles: &mut Oracles, pid: Pid) -> Verdict {
     while cluster.processes[pid].state == State::Running
         && let Some(&writes) = cluster.processes[pid].map.outbox.front()
     {
-        let result = try_write(cluster, oracle, pid, writes)?;
+        let result = try_write(cluster, oracles, pid, writes)?;
         let map = &mut cluster.processes[pid].map;
         let waited = cluster.now - *map.waiting_since.get_or_insert(cluster.now);
         match &result {
@@ -103,7 +110,7 @@ fn write(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Verdict
 /// run. The inner error means only that the node has refused the write.
 fn try_write(
     cluster: &mut Cluster<'_>,
-    oracle: &mut MapOracle,
+    Oracles { map: oracle, lag, .. }: &mut Oracles,
     pid: Pid,
     writes: Writes,
 ) -> Result<Result<(), WriteError>, Failure> {
@@ -125,6 +132,7 @@ fn try_write(
     let Ok(id) = result else { return Ok(result.map(drop)) };
 
     oracle.check_write(cluster, pid, writes, dot)?;
+    lag.on_write(oracle);
     read_watch(cluster, oracle, pid)?;
     oracle.check_own_write(cluster)?;
     if let Some((id, confirmation)) = id.zip(confirmation) {

@@ -55,10 +55,10 @@ pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid:
         let due = cluster.processes[pid].shard_jobs.extract_if(.., |_, (at, _)| *at <= now).next();
         if let Some((_, (_, job))) = due {
             finish_job(cluster, oracle, pid, &job);
-        } else if let Some(job) = cluster.processes[pid].endpoint.poll_job() {
+        } else if let Some(job) = cluster.driver(pid).next_job() {
             oracle.check_job(cluster, pid, &job)?;
             cluster.processes[pid].shard_jobs.insert(job.shard, (now + sharding.delay, job));
-        } else if let Some((id, result)) = cluster.processes[pid].endpoint.poll_called() {
+        } else if let Some((id, result)) = cluster.driver(pid).next_called() {
             oracle.check_result(cluster, pid, id, result)?;
         } else {
             return notice_departure(cluster, oracle, pid);

@@ -54,9 +54,7 @@ pub(crate) fn collect(cluster: &mut Cluster<'_>, oracle: &mut QueryOracle, pid: 
 pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut QueryOracle, pid: Pid) -> Verdict {
     run_handlers(cluster, oracle, pid)?;
     for (index, id) in oracle.open_queries(pid) {
-        while let process = &mut cluster.processes[pid]
-            && let Some(reply) = process.endpoint.poll_reply(process.clock.read(cluster.now), id)
-        {
+        while let Some(reply) = cluster.driver(pid).next_reply(id) {
             oracle.check_reply(cluster, index, &reply)?;
         }
         oracle.check_end(cluster, index, id)?;
@@ -65,7 +63,7 @@ pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut QueryOracle, pid: Pid
 }
 
 fn run_handlers(cluster: &mut Cluster<'_>, oracle: &mut QueryOracle, pid: Pid) -> Verdict {
-    while let Some(query) = cluster.processes[pid].endpoint.poll_query() {
+    while let Some(query) = cluster.driver(pid).next_query() {
         let (index, delay) = oracle.check_request(cluster, pid, &query.payload)?;
         cluster.processes[pid].handlers.insert((cluster.now + delay, query.id), index);
     }

@@ -75,7 +75,7 @@ pub(crate) fn unsubscribe(cluster: &mut Cluster<'_>, oracle: &mut TopicOracle, p
     let process = &mut cluster.processes[pid];
     let Some(subscription) = process.topics.subscriptions.pop_front() else { return };
     oracle.on_unsubscribe(subscription.index);
-    process.endpoint.unsubscribe(process.clock.read(cluster.now), subscription.id);
+    cluster.driver(pid).unsubscribe(subscription.id);
     cluster.coverage.count(Counter::Unsubscribed);
     cluster.wake(pid, cluster.now);
 }
@@ -100,18 +100,17 @@ fn read(cluster: &mut Cluster<'_>, oracle: &mut TopicOracle, pid: Pid) -> Verdic
             // Polling delivers the due batches that the node has published to itself, which may
             // make a subscription pause its publisher. If the read below delivered them, that pause
             // could begin and end within one call, and the oracle would miss it.
-            cluster.processes[pid].endpoint.poll_readable();
+            cluster.driver(pid).deliver_own_publications();
             oracle.on_poll(cluster, index);
             if reads_at > cluster.now {
                 cluster.wake(pid, reads_at);
                 break;
             }
-            let process = &mut cluster.processes[pid];
-            let now = process.clock.read(cluster.now);
-            cluster.coverage.add(Counter::PublishersPaused, process.endpoint.is_behind(id).into());
-            let Some(delivery) = process.endpoint.poll_subscription(now, id) else { break };
+            let is_behind = cluster.processes[pid].endpoint.is_behind(id);
+            cluster.coverage.add(Counter::PublishersPaused, is_behind.into());
+            let Some(delivery) = cluster.driver(pid).next_delivery(id) else { break };
             if let Reader::Slow(time) = reader {
-                process.topics.subscriptions[slot].reads_at = cluster.now + time;
+                cluster.processes[pid].topics.subscriptions[slot].reads_at = cluster.now + time;
             }
             oracle.check_delivery(cluster, index, delivery)?;
         }
