@@ -234,11 +234,10 @@ BUGS = {
         "Vec::new()",
         search=known(3175),
     ),
-    "a-run-skips-a-lost-datagram": Bug(
+    "a-run-includes-the-headers": Bug(
         "transport/run.rs",
-        "frame.strip_prefix(&self.predicted[..])",
-        "frame.starts_with(&self.predicted[..self.constant])"
-        ".then(|| frame.get(self.predicted.len()..)).flatten()",
+        "self.chunks.extend_from_slice(chunk)",
+        "self.chunks.extend_from_slice(frame)",
     ),
     "poll-forgets-the-replies": Bug(
         "cluster/endpoint/output.rs", "services.queries.readable.pop_first()", "None"

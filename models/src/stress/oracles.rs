@@ -30,6 +30,7 @@ mod rotation;
 pub(crate) mod searches;
 mod succession;
 pub(crate) mod topics;
+pub(crate) mod transport;
 
 use self::broadcast::BroadcastOracle;
 use self::catching_up::CatchUpOracle;

@@ -37,7 +37,7 @@ use self::process::{Pid, State};
 use self::traffic::Datagram;
 use self::workload::load::WARM_UP;
 use super::hosted::Monitor;
-use super::oracles::{Oracles, limits, membership};
+use super::oracles::{Oracles, limits, membership, transport};
 use super::scenario::Action;
 use super::violation::Verdict;
 use super::{Invariant, Run, Scenario, Violation};
@@ -220,6 +220,7 @@ impl<'a> ClusterSim<'a> {
         cluster.schedule(cluster.now + AUDIT_INTERVAL, Due::Audit);
         let members: Vec<_> = cluster.members().collect();
         limits::check(cluster)?;
+        members.iter().try_for_each(|pid| transport::check(cluster, *pid))?;
         members.iter().try_for_each(|pid| membership::check_detection(cluster, *pid))?;
         members.iter().try_for_each(|pid| oracles.membership.check_list(cluster, *pid))?;
         members.iter().try_for_each(|pid| oracles.freshness.check_silence(cluster, *pid))?;
