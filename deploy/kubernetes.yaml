@@ -46,6 +46,8 @@ spec:
       labels: {app: rumormill}
     spec:
       automountServiceAccountToken: false
+      # This includes the ten seconds of `preStop`.
+      terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -98,6 +100,11 @@ spec:
           ports:
             - {name: gossip, containerPort: 7101, protocol: UDP}
             - {name: http, containerPort: 8080, protocol: TCP}
+          # The node closes HTTP as soon as it gets SIGTERM, but a Service stops routing to a pod only some seconds
+          # after its deletion. The image's own `sleep` keeps the node serving until then.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "10"]}
           # The node loads its map before it serves HTTP.
           startupProbe:
             httpGet: {path: /live, port: http}
