@@ -17,7 +17,7 @@ use crate::agent::service::count_handler_failure;
 use crate::cluster::map::{Change, Watch};
 use crate::cluster::queries::{HandlerError, Query};
 use crate::cluster::topics::{Delivery, Subscription};
-use crate::cluster::{Cluster, Event, Events, ServiceError};
+use crate::cluster::{Cluster, Event, Events, Member, ServiceError};
 
 /// The error that the sender of a query receives if the job is dropped without a result.
 const STOPPING: &str = "the member is shutting down";
@@ -33,7 +33,43 @@ enum Stream {
     Subscribing(Pin<Box<dyn Future<Output = Result<Subscription, ServiceError>> + Send>>),
     Messages(Subscription),
     Keys(Watch),
-    Members(Events),
+    Members(Events, Successors),
+}
+
+/// Keeps a handler from taking a restarted member for down.
+///
+/// If a member has restarted at a new address, the old process fails after the new one has joined. The
+/// node then reports the new process as `Updated`, which a handler need not listen to.
+#[derive(Default)]
+struct Successors {
+    /// The member of the previous event, if that event was its failure or departure.
+    gone: Option<Member>,
+}
+
+impl Successors {
+    /// Turns the update about a successor into an event that the handler gets.
+    fn translate(&mut self, event: Event, trigger: &Trigger) -> Event {
+        let gone = self.gone.take();
+        let wants =
+            |change| matches!(trigger, Trigger::Members(wanted) if wanted.contains(&change));
+        let succeeds = |new: &Member| {
+            gone.as_ref().is_some_and(|it| it.name() == new.name() && it.id() != new.id())
+        };
+        match event {
+            Event::Failed(ref member) | Event::Left(ref member) => {
+                self.gone = Some(member.clone());
+                event
+            }
+            Event::Updated(new) if !wants(MemberChange::Described) && succeeds(&new) => {
+                if wants(MemberChange::Recovered) {
+                    Event::Recovered(new)
+                } else {
+                    Event::Joined(new)
+                }
+            }
+            _ => event,
+        }
+    }
 }
 
 impl Source {
@@ -52,7 +88,9 @@ impl Source {
                 ))
             }
             Trigger::Prefix(prefix) => Stream::Keys(cluster.map().watch(prefix)),
-            Trigger::Members(_) => Stream::Members(cluster.observe_members()),
+            Trigger::Members(_) => {
+                Stream::Members(cluster.observe_members(), Successors::default())
+            }
         };
         Ok(Self { cluster: cluster.weak_clone(), trigger: trigger.clone(), stream })
     }
@@ -88,7 +126,10 @@ impl Source {
                 Stream::Messages(messages) => of_delivery(messages.next().await?, trigger),
                 Stream::Keys(changes) => of_change(changes.next().await?)
                     .map(|job| job.freshness(cluster.map().freshness())),
-                Stream::Members(events) => of_event(&events.next().await?, cluster, trigger),
+                Stream::Members(events, successors) => {
+                    let event = successors.translate(events.next().await?, trigger);
+                    of_event(&event, cluster, trigger)
+                }
             };
             if job.is_some() {
                 return job;
@@ -105,8 +146,9 @@ impl Source {
                 let waiting = iter::from_fn(|| messages.try_next());
                 waiting.filter_map(|delivery| of_delivery(delivery, &trigger)).count()
             }
-            Stream::Members(mut events) => {
-                let waiting = iter::from_fn(|| events.try_next());
+            Stream::Members(mut events, mut successors) => {
+                let waiting =
+                    iter::from_fn(|| Some(successors.translate(events.try_next()?, &trigger)));
                 waiting.filter_map(|event| of_event(&event, &cluster, &trigger)).count()
             }
             Stream::Queries(_) | Stream::Subscribing(_) | Stream::Keys(_) => 0,

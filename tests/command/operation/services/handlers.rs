@@ -62,6 +62,21 @@ fn messages_keys_and_members_are_handled_in_order() {
 }
 
 #[test]
+fn the_last_event_about_a_member_that_returns_at_a_new_address_says_that_it_is_up() {
+    let nodes = Nodes::of("handled-successor");
+    let mut log = nodes.log();
+    let print = r#"echo "$RUMORMILL_EVENT|$RUMORMILL_MEMBER_ADDRESS" > log"#;
+    let [a, b] = nodes.agents([&handler("members = ['recovered', 'failed']", print), ""]);
+    let new = nodes.agent("b", "", &["--join", &a.at]);
+    nodes.wait_for(&new.at, "its join", |status| status["ready"] == true);
+
+    let old = b.at.clone();
+    drop(b);
+    log.wait_for(&format!("failed|{old}"));
+    assert_eq!(log.wait_for(""), format!("recovered|{}\n", new.at));
+}
+
+#[test]
 fn handlers_learn_that_the_node_is_cut_off() {
     let nodes = Nodes::of("stale-handlers");
     let mut log = nodes.log();
