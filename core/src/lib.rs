@@ -114,8 +114,14 @@ pub use self::{driver as endpoint, peer_index as places};
 /// What the project's other crates need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
+    pub mod ages {
+        pub use crate::protocols::ages::*;
+    }
     pub mod buffer {
         pub use crate::util::buffer::copy_into;
+    }
+    pub mod departure {
+        pub use crate::protocols::departure::*;
     }
     pub mod events {
         pub use crate::cluster::event::messages::Messages;
@@ -150,6 +156,9 @@ pub mod unstable {
     }
     pub mod path {
         pub use crate::protocols::path::*;
+    }
+    pub mod replacement {
+        pub use crate::protocols::replacement::*;
     }
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;

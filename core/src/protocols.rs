@@ -18,8 +18,10 @@
 //! Felber and Le Fessant, 2007).
 
 pub mod adoption;
+pub(crate) mod ages;
 pub mod averaging;
 pub mod cyclon;
+pub(crate) mod departure;
 pub(crate) mod fanout;
 pub mod fixed_size;
 pub mod gauges;
@@ -37,6 +39,7 @@ pub mod random_walk;
 pub mod reach;
 pub mod rendezvous;
 pub mod renyi_erdos;
+pub(crate) mod replacement;
 pub(crate) mod roll_call;
 pub mod sample_and_collide;
 pub mod search;
