@@ -28,6 +28,7 @@ mod metrics;
 mod requirement;
 mod roll_call;
 mod services;
+mod turnover;
 mod view;
 
 pub use crate::driver::session::{Encryption, ForwardSecrecy};

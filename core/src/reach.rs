@@ -7,6 +7,7 @@
 //!
 //! Fields named `doubt` are error probabilities. With 0, the result is certain.
 
+use alloc::format;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
@@ -32,14 +33,21 @@ pub enum Uncertainty {
         /// The members that are live or have failed; at least the expected size.
         known: u32,
     },
-    /// The list has fewer members than [expected](crate::cluster::Config::expected_size).
-    #[error("the node knows only {known} of {expected} expected members")]
+    /// The list has fewer members than [expected](crate::cluster::Config::expected_size), or lacks
+    /// members that the node remembers.
+    #[error("the node knows only {known} of {}", match .absent {
+        0 => format!("{expected} expected members"),
+        _ => format!("the {expected} members that it remembers"),
+    })]
     #[non_exhaustive]
     BelowExpectedSize {
         /// The members that are live or have failed.
         known: u32,
         /// The expected size.
         expected: u32,
+        /// The number of [absent members](crate::cluster::Endpoint::absent_members), if they make up
+        /// the difference. It is 0 if an expected size is configured.
+        absent: u32,
     },
     /// All other members failed so long ago that they are no longer listed.
     #[error("the node has lost all other members")]

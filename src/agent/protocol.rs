@@ -42,6 +42,7 @@ pub mod keys;
 pub mod map;
 pub mod placement;
 pub mod queries;
+mod remedy;
 pub mod request;
 pub mod selection;
 pub mod status;

@@ -16,6 +16,7 @@ use super::map::{MapService, Snapshot};
 use super::roll_call::RollCall;
 use super::services::Services;
 use super::services::broadcast::{Broadcast, Duplicates, History, Skipped};
+use super::turnover::Turnover;
 use super::view::NodeView;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
@@ -325,6 +326,7 @@ impl EndpointBuilder {
         view.set_system_time(system_time);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
         let roll_call = RollCall::new(&view, rng_seed.rotate_left(48));
+        let turnover = Turnover::new(&view, rng_seed.rotate_left(44));
         let history = History::new(&view, skipped, rng_seed.rotate_left(40));
         let broadcast = Broadcast::new(
             &view,
@@ -334,7 +336,7 @@ impl EndpointBuilder {
         );
         let services = Services::new(&view, broadcast, map, protocols.start(&view, rng_seed)?);
         let mut endpoint =
-            Endpoint::new(view, host, lifecycle, roll_call, transport, services, start);
+            Endpoint::new(view, host, lifecycle, (roll_call, turnover), transport, services, start);
         if let Some(warning) = warning {
             endpoint.warn(warning);
         }

@@ -74,11 +74,14 @@ pub enum Capability {
     /// The member moves to the parent that the origin of a busy broadcast stream assigns to it. Members
     /// without this capability keep their parents, whatever the zones of these parents are.
     Moving,
+    /// The member tells a node that copies its list how long ago members failed or left. It also answers a
+    /// new member that [replaces](Config::replace_crashed) a crashed one.
+    Turnover,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -91,6 +94,7 @@ impl Capability {
         Self::Overtaking,
         Self::Watermarks,
         Self::Moving,
+        Self::Turnover,
     ];
 
     fn bit(self) -> u64 {
@@ -113,6 +117,7 @@ impl fmt::Display for Capability {
             Self::Overtaking => "overtaking",
             Self::Watermarks => "watermarks",
             Self::Moving => "moving",
+            Self::Turnover => "turnover",
         })
     }
 }
@@ -127,8 +132,8 @@ fn has_space(profile: &Profile, limit: usize) -> bool {
 /// The application's tags may use the same key, or leave too little space. A node without a zone
 /// then omits the tag.
 ///
-/// A node with a zone needs the tag to announce that zone. If space is short, it shortens the tag,
-/// first by dropping the receive window or the mark `mtu`. It returns an error if the tag still
+/// A node with a zone needs the tag to announce that zone. If space is short, it shortens the tag by
+/// dropping the newest capabilities, the receive window or the mark `mtu`. It returns an error if the tag still
 /// does not fit, or if the key is taken.
 pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, ConfigError> {
     let zone = &config.zone;
@@ -150,20 +155,24 @@ pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, Con
     } else {
         ""
     };
-    let text = format!("{}/{bits:x}/{zone}/{role}", env!("CARGO_PKG_VERSION"));
     let length = |text: &str| profile.length() + TAG.len() + text.len() + 2;
-    let text = match text.rsplit_once('/') {
-        Some((shorter, _)) if length(&text) > limit => shorter,
-        _ => text.trim_end_matches('/'),
+    let version = env!("CARGO_PKG_VERSION");
+    let shorter_role = role.rsplit_once('/').map_or("", |(leaf, _window)| leaf);
+    // Each further digit of the capabilities may not fit. So fall back to the bits of 0.1.5 and of 0.1.3,
+    // with which the settings that worked in these releases still work.
+    let choices = [
+        (bits, role),
+        (0xfff, role),
+        (bits, shorter_role),
+        (0xfff, shorter_role),
+        (0xff, shorter_role),
+    ];
+    let texts = choices.map(|(bits, role)| format!("{version}/{bits:x}/{zone}/{role}"));
+    let texts = texts.each_ref().map(|it| it.trim_end_matches('/'));
+    let [.., shortest] = texts;
+    let Some(text) = texts.into_iter().find(|it| length(it) <= limit) else {
+        return Err(ConfigError::NoSpaceForZone { excess: length(shortest) - limit });
     };
-    // Release 0.1.3 announced the capability bits `ff`. `Forwarding` adds a third digit, which may
-    // not fit. Fall back to `ff` in that case, so that settings that worked with 0.1.3 still work.
-    let without_forwarding = text.replacen(&format!("/{bits:x}/"), "/ff/", 1);
-    let text = if length(text) > limit { without_forwarding.as_str() } else { text };
-    let length = length(text);
-    if length > limit {
-        return Err(ConfigError::NoSpaceForZone { excess: length - limit });
-    }
     Ok(Profile::new(profile.name(), profile.tags().chain([(TAG, text)]))?)
 }
 

@@ -125,6 +125,11 @@ pub struct Config {
     /// [forgotten](super::Endpoint::forget) on all nodes.
     #[serde(with = "duration::optional")]
     pub member_retention: Option<Duration>,
+    /// Declares that a scheduler replaces crashed members under new names. Each member that joins under
+    /// a new name then makes the cluster [forget](super::Endpoint::forget) one failed member, provided
+    /// that a majority answers the new member. Give all members the same value. Default: a failed
+    /// member counts until its retention ends.
+    pub replace_crashed: bool,
     /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
     pub overlay: Option<OverlayConfig>,
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
@@ -301,6 +306,7 @@ impl From<Preset> for Config {
             max_datagram: DEFAULT_MAX_DATAGRAM,
             expected_size: None,
             member_retention: None,
+            replace_crashed: false,
             overlay: None,
             client: false,
             map_capacity: 512 << 20,

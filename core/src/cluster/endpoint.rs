@@ -13,6 +13,7 @@ mod misuse;
 mod output;
 mod placement;
 pub(crate) mod queueing;
+mod turnover;
 mod unanswered;
 
 use alloc::vec::Vec;
@@ -28,6 +29,7 @@ use super::event::sink::EventSink;
 use super::lifecycle::Lifecycle;
 use super::roll_call::RollCall;
 use super::services::{Service, Services};
+use super::turnover::Turnover;
 use super::view::NodeView;
 use super::{Config, Metrics};
 use crate::SocketPeer;
@@ -109,6 +111,7 @@ pub struct Endpoint {
     host: Host<Standard<SocketPeer>>,
     lifecycle: Lifecycle,
     roll_call: RollCall,
+    turnover: Turnover,
     transport: Transport,
     services: Services,
     events: EventSink,
@@ -127,7 +130,7 @@ impl Endpoint {
         view: NodeView,
         host: Host<Standard<SocketPeer>>,
         lifecycle: Lifecycle,
-        roll_call: RollCall,
+        (roll_call, turnover): (RollCall, Turnover),
         transport: Transport,
         services: Services,
         start: lifecycle::Request<SocketPeer>,
@@ -140,6 +143,7 @@ impl Endpoint {
             host,
             lifecycle,
             roll_call,
+            turnover,
             transport,
             services,
             events,

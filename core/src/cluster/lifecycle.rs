@@ -7,6 +7,7 @@
 
 mod absent;
 mod completeness;
+mod counts;
 mod forgetting;
 mod freshness;
 mod names;
@@ -21,7 +22,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-pub(super) use self::view::{Counts, LifecycleView};
+pub(super) use self::view::LifecycleView;
 pub(super) use absent::StoredMembers;
 pub use forgetting::ForgetError;
 pub use freshness::Stale;

@@ -11,7 +11,7 @@ mod fitness;
 pub mod gauges;
 pub mod hosting;
 pub(super) mod keys;
-mod machine;
+pub(super) mod machine;
 pub mod map;
 pub mod placement;
 pub mod queries;

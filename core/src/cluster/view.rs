@@ -152,6 +152,11 @@ impl NodeView {
         self.get(id).is_some_and(Member::is_live)
     }
 
+    /// The cached entry at an address, in any epoch.
+    pub(super) fn at(&self, address: SocketAddr) -> Option<&Member> {
+        self.roster.at(address)
+    }
+
     pub(super) fn live_at(&self, address: SocketAddr) -> Option<SocketPeer> {
         self.roster.at(address).filter(|it| it.is_live()).map(Member::id)
     }
@@ -380,7 +385,7 @@ mod tests {
         let Fixture { mut view, mut events, .. } = Fixture::started(1, &[2, 3]);
         let mut review = |view: &mut NodeView| {
             view.review(&mut events);
-            (view.take_change(), view.summary.alive)
+            (view.take_change(), view.summary.live.len())
         };
         assert_eq!([review(&mut view), review(&mut view)], [(true, 3), (false, 3)]);
         // The membership protocol emits no notice when this node itself leaves.

@@ -75,6 +75,9 @@
 //!   `m` as suspected or failed, the roll call injects a message that appears to come from `m`
 //!   itself. A real member never accuses itself, so this protocol recognises such a record, and
 //!   treats it as this node's own finding.
+//! - A copied entry of a failed or departed member has no age. A node fetches that age separately, and
+//!   hands it to this protocol in a page that appears to come from the node itself. No node sends a
+//!   page to itself.
 //! - If two running nodes have the same address, each raises its incarnation to displace the other
 //!   from the list, until both know of the conflict. The newer node then stays on the list. The
 //!   older node returns once the newer one has failed or left.
@@ -310,6 +313,14 @@ impl<P: Peer> Membership<P> {
         self.members.is_live(&sender)
     }
 
+    /// Applies a [`backdating`] message. Other messages from the node's own address are ignored.
+    fn on_own_message(&mut self, is_own_epoch: bool, message: &Message<P>) {
+        if let (true, Kind::Piece { at, .. }) = (is_own_epoch, message.kind) {
+            let age = at.min(self.settings.remember.into()) as u16;
+            message.records.iter().for_each(|record| self.members.backdate(record, age));
+        }
+    }
+
     /// Merges a record from gossip or from a page of a list (line 13). A reported failure of a live
     /// member is downgraded to a suspicion, so that the member can refute it.
     fn take_report(
@@ -462,6 +473,12 @@ impl<P: Peer> Membership<P> {
     }
 }
 
+/// Builds the message that raises the age of a failed or departed member to this many periods. Pass it
+/// to the member list with the node itself as its sender.
+pub(crate) fn backdating<P: Peer>(record: Record<P>, age: u16) -> Message<P> {
+    Message { kind: Kind::Piece { at: age.into(), next: 0 }, digest: 0, records: [record].into() }
+}
+
 /// Whether this record shows that its sender sees this node at a different address, as with NAT.
 ///
 /// The sender has no entry for the address that it sees. A node answers any unknown peer with a
@@ -497,7 +514,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
     fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
         let me = context.me();
         if from.shares_place_with(&me) {
-            return;
+            return self.on_own_message(from == me, &message);
         }
         let was_member = self.meet(context, from);
         let Message { kind, digest, records } = message;

@@ -5,6 +5,9 @@
 //! warning. Such a frame is therefore sent only in three cases: in reply to a node that runs a
 //! later release, at the application's request, or to reach a member that does not answer directly.
 
+use alloc::boxed::Box;
+
+use arrayvec::ArrayVec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +16,7 @@ use crate::SocketPeer;
 use crate::protocols::lifecycle::Stage;
 use crate::protocols::map::unstable::Watermark;
 use crate::protocols::negotiation::{self, ProtocolId};
-use crate::protocols::{gauges, handover, map, queries, reach, topics};
+use crate::protocols::{ages, gauges, handover, map, queries, reach, replacement, topics};
 use crate::stacks::standard::Message;
 use crate::subject::Subject;
 use crate::wire::{Malformed, Reader, Wire, Writer};
@@ -35,6 +38,9 @@ const HANDOVER: u8 = 11;
 
 /// The maximum size of a hosted protocol's message: 1 MiB of payload, plus 64 KiB for other fields.
 pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
+
+/// The most entries in a message about ages.
+pub(crate) const MAX_AGES: usize = 32;
 
 #[derive(Clone, PartialEq, Debug)]
 #[expect(clippy::large_enum_variant, reason = "a box would allocate for each message")]
@@ -86,7 +92,7 @@ impl FrameKind {
 
 /// Small control messages that early 0.1.0 does not know. Append new variants, since their order is
 /// the wire format.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum Extension {
     /// Answers the announcement of a node that joins.
     Status { stage: Stage, digest: u32, expected_size: Option<u32> },
@@ -110,6 +116,12 @@ pub(crate) enum Extension {
     MapPoll { watermark: Watermark, is_survey: bool },
     /// Answers a `MapPoll`.
     MapReport { report: MapReport, is_survey: bool },
+    /// Asks how long ago these members failed or left.
+    AgesAsk(Box<ArrayVec<ages::Entry<SocketPeer>, MAX_AGES>>),
+    /// Answers an `AgesAsk`.
+    Ages(Box<ArrayVec<ages::Age<SocketPeer>, MAX_AGES>>),
+    /// A message between a member and a joiner that replaces a crashed member.
+    Replacement(replacement::Message),
 }
 
 /// What a member reports about its replica of the map.
@@ -258,7 +270,7 @@ mod tests {
         }
 
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..10_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..13_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

@@ -33,5 +33,6 @@ mod support;
 mod tcp;
 mod topics;
 mod translation;
+mod turnover;
 mod virtual_seeds;
 mod zones;

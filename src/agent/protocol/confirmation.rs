@@ -10,13 +10,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::remedy::{prevention, remedy};
 use super::status::State;
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
 use crate::cluster::topics::Publish;
-use crate::cluster::{
-    Capability, Cluster, Recipients, Requirement, SendError, ServiceError, Uncertainty,
-};
+use crate::cluster::{Capability, Cluster, Recipients, Requirement, SendError, ServiceError};
 use crate::node::Sent;
 use crate::reach::{DeliveryRequirement, Millionths, Outcome, Reach};
 
@@ -80,8 +79,10 @@ impl Confirmation {
         }
         let requirement = self.requirement();
         let send = cluster.send(message).require(requirement.clone());
-        let sent =
-            send.start().await.map_err(|error| self.explain(error, "the message was not sent"))?;
+        let sent = send
+            .start()
+            .await
+            .map_err(|error| self.explain(cluster, error, "the message was not sent"))?;
         let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
         let unsupported =
             if self.processed { self.lacking(cluster, Capability::Processing) } else { Vec::new() };
@@ -108,7 +109,7 @@ impl Confirmation {
                 silent: Vec::new(),
             }),
             Err(ServiceError::Members(why)) => {
-                return Err(self.explain(why, "the message was not sent"));
+                return Err(self.explain(cluster, why, "the message was not sent"));
             }
             Err(error) => return Err(error.to_string()),
         };
@@ -156,10 +157,10 @@ impl Confirmation {
     }
 
     /// Why a write with this requirement was not made.
-    pub fn explain_for_write(&self, error: SendError) -> String {
+    pub fn explain_for_write(&self, cluster: &Cluster, error: SendError) -> String {
         const REFUSED: &str = "the write was not made";
         let reason = match error {
-            SendError::Uncertain(_) => return self.explain(error, REFUSED),
+            SendError::Uncertain(_) => return self.explain(cluster, error, REFUSED),
             SendError::Overlay => {
                 "a node of an overlay cannot count the members; use --at-least".into()
             }
@@ -168,7 +169,7 @@ impl Confirmation {
                     "{needed} members must have it, but only {known} count; wait, or require fewer"
                 )
             }
-            error => self.explain(error, REFUSED),
+            error => self.explain(cluster, error, REFUSED),
         };
         format!("{REFUSED}: {reason}")
     }
@@ -200,7 +201,7 @@ impl Confirmation {
 
     /// Describes an error, with advice that names the flags of `rumormill send`. `refused` is a
     /// clause that states the consequence, such as "the message was not sent".
-    fn explain(&self, error: SendError, refused: &str) -> String {
+    fn explain(&self, cluster: &Cluster, error: SendError, refused: &str) -> String {
         let tags: Vec<_> = self.tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
         match error {
             SendError::NoRecipients => {
@@ -208,21 +209,8 @@ impl Confirmation {
                 format!("no {live}member has the tag {}", tags.join(" and the tag "))
             }
             SendError::Uncertain(why) => {
-                let remedy = match why {
-                    Uncertainty::JustStarted => {
-                        "wait longer with --within, start the node with --expected-size"
-                    }
-                    Uncertainty::NoMajority { .. } => {
-                        "this may be a partition, so wait for the others; if they are gone for good, remove them with \
-                         `rumormill members forget --failed --force` and lower any --expected-size"
-                    }
-                    Uncertainty::BelowExpectedSize { .. } => {
-                        "wait for the other members; if they are gone for good, lower any --expected-size and use \
-                         `rumormill members forget` on those that `rumormill status` names as absent"
-                    }
-                    _ => "wait for the other members",
-                };
-                format!("{why}, so {refused}; {remedy}, or {TRUST}")
+                format!("{why}, so {refused}; {}, or {TRUST}", remedy(cluster, why))
+                    + prevention(cluster, why)
             }
             SendError::NotJoined => format!("{error}, or {TRUST}"),
             error => error.to_string(),

@@ -11,6 +11,7 @@ use super::freshness::StaleRead;
 use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
 use crate::agent::protocol::map::{Entry, Get, Lookup, Put, Written};
+use crate::cluster::Cluster;
 use crate::cluster::map::{Write, WriteError};
 
 /// How long an unconfirmed write may be blocked by backpressure. This exceeds the default time for
@@ -65,7 +66,9 @@ impl Service {
         let status = map.status();
         plan(&mut entries, status.bytes, status.capacity, held)?;
         if let Some(wanted) = wanted.filter(|_| entries.len() > 1) {
-            wanted.check_members(&self.cluster).map_err(|why| refusal(why, Some(wanted), 0))?;
+            wanted
+                .check_members(&self.cluster)
+                .map_err(|why| refusal(&self.cluster, why, Some(wanted), 0))?;
         }
         self.write(entries.iter().map(Entry::write), wanted).await
     }
@@ -82,7 +85,7 @@ impl Service {
         let mut proof = None;
         for (made, write) in writes.enumerate() {
             let result = self.write_one(write, wanted.filter(|_| made + 1 == count)).await;
-            proof = result.map_err(|error| refusal(error, wanted, made))?;
+            proof = result.map_err(|error| refusal(&self.cluster, error, wanted, made))?;
         }
         Ok(Written { writes: count, neighbors: self.cluster.links().len(), mark: None, proof })
     }
@@ -107,9 +110,14 @@ impl Service {
 
 /// Converts a write error for the client. `made` is the number of writes of this request that had
 /// already succeeded.
-fn refusal(error: WriteError, wanted: Option<&Confirmation>, made: usize) -> WriteFailure {
+fn refusal(
+    cluster: &Cluster,
+    error: WriteError,
+    wanted: Option<&Confirmation>,
+    made: usize,
+) -> WriteFailure {
     let reason = match (&error, wanted) {
-        (WriteError::Unconfirmable(why), Some(wanted)) => wanted.explain_for_write(*why),
+        (WriteError::Unconfirmable(why), Some(wanted)) => wanted.explain_for_write(cluster, *why),
         _ => error.to_string(),
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };

@@ -78,6 +78,42 @@ fn a_minority_refuses_unless_the_caller_says_what_counts() {
 }
 
 #[test]
+fn a_refusal_beside_new_names_advises_to_replace_crashed_members() {
+    let nodes = Nodes::of("new-names");
+    let [(_a, at), lost @ ..] = nodes.cluster::<3>(&[]);
+    drop(lost);
+    nodes.wait_for(&at, "the failures", |status| members(status, "failed") == 2);
+    let refuse = || nodes.send(&["--node", &at, "--live", "--within", "1s"]);
+    assert!(!refuse().err.contains("--replace-crashed"));
+
+    let _first = nodes.node(&["--name", "new-1", "--join", &at, "--replace-crashed"]);
+    nodes.wait_for(&at, "the join", |status| members(status, "alive") == 2);
+    assert_exits_with(&refuse(), 2, "run all members with --replace-crashed");
+
+    let _second = nodes.node(&["--name", "new-2", "--join", &at, "--replace-crashed"]);
+    nodes.wait_for(&at, "the replacements", |status| members(status, "failed") == 0);
+    assert_exits_with(&nodes.send(&["--node", &at, "--all"]), 0, "3 of 3 members");
+}
+
+#[test]
+fn a_refusal_names_the_absent_members_that_a_data_directory_remembers() {
+    let nodes = Nodes::of("absent-names");
+    let directory = nodes.sockets.with_file_name("data").display().to_string();
+    let arguments = ["--name", "n0", "--data-dir", &directory];
+    let (first, at) = nodes.node(&arguments);
+    let other = nodes.node(&["--name", "n1", "--join", &at]);
+    nodes.wait_for(&at, "the join", |status| members(status, "alive") == 2);
+    first.end("TERM");
+    drop(other);
+
+    let (_first, at) = nodes.node(&arguments);
+    let refused = nodes.send(&["--node", &at, "--all", "--within", "1s"]);
+    assert_exits_with(&refused, 2, "only 1 of the 2 members that it remembers");
+    assert_exits_with(&refused, 2, "(n1); if they are gone for good");
+    assert_exits_with(&refused, 2, "`rumormill members forget --failed`");
+}
+
+#[test]
 fn a_restarted_seed_waits_for_its_members() {
     let nodes = Nodes::of("restarted-seed");
     let [(mut seed, at), _others @ ..] = nodes.cluster::<3>(&[]);

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::SocketPeer;
 use crate::cluster::config::TICK;
-use crate::cluster::lifecycle::{Counts, LifecycleView};
+use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::{Member, Requirement, SendError};
 use crate::reach::Millionths;
 
@@ -26,8 +26,7 @@ impl Audience {
         let members = requirement.recipients.select(lifecycle, list);
         let mut share = required_share(requirement, members.len())?;
         if needs_majority(requirement) {
-            let Counts { known, expected, .. } = lifecycle.count(list);
-            share = share.max(share_for(known.max(expected) / 2 + 1, members.len() as u32)?);
+            share = share.max(share_for(lifecycle.count(list).majority(), members.len() as u32)?);
         }
         Ok(Self { members, share, excluded: requirement.recipients.excluded(list) })
     }

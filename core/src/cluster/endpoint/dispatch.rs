@@ -121,6 +121,9 @@ impl Endpoint {
 
     fn receive_frames(&mut self, from: SocketPeer) {
         self.lifecycle.connectivity.on_heard(&self.view);
+        if self.turnover.replacement.is_silent(from) {
+            self.with_turnover(|it, cx| it.replacement.on_heard(cx, from));
+        }
         while let Some(frame) = self.transport.poll_frame(self.view.now, from) {
             self.receive(from, frame);
         }
@@ -141,6 +144,9 @@ impl Endpoint {
             Frame::Extension(it @ (Status { .. } | Inquiry { .. } | Vouch { .. })) => {
                 self.lifecycle.on_extension(&self.view, &mut self.transport, from, it);
             }
+            Frame::Extension(Extension::AgesAsk(entries)) => self.answer_ages(from, &entries),
+            Frame::Extension(Extension::Ages(ages)) => self.receive_ages(from, &ages),
+            Frame::Extension(Extension::Replacement(it)) => self.receive_replacement(from, it),
             _ => {
                 let (services, cx) = &mut self.parts();
                 services
@@ -167,6 +173,7 @@ impl Endpoint {
             return;
         }
         if !Standard::is_reliable(&message) {
+            self.inspect_for_turnover(from, &message);
             self.pass_message(from, message);
         } else if let Some(segment) = services.broadcast.inbound.admit(metrics, from, message) {
             self.pass_segment(from, segment);
@@ -225,7 +232,7 @@ impl Endpoint {
         reply
     }
 
-    fn pass_message(&mut self, from: SocketPeer, message: Message) {
+    pub(super) fn pass_message(&mut self, from: SocketPeer, message: Message) {
         match self.view.node.protocol.exceeded_limit(&message) {
             Some("max_payload") if self.view.config.budget().is_limited() => {
                 self.parts().1.report_excess(from)
@@ -303,6 +310,9 @@ impl Endpoint {
 
     fn on_neighbors(&mut self, notice: provider::Notice<SocketPeer>) {
         use provider::Notice::{List, OtherProvider, Overlay, Size};
+        if let List(notice) = &notice {
+            self.report_to_turnover(notice);
+        }
         let Self { view, lifecycle, transport, events, metrics, .. } = self;
         let mut changed = None;
         match notice {
@@ -374,6 +384,8 @@ impl Endpoint {
             let expired = self.lifecycle.expired(&self.view);
             self.announce_departures(&expired);
         }
+        self.with_turnover(|it, cx| it.replacement.review(cx));
+        self.forget_replaced();
     }
 
     pub(super) fn continue_roll_call(&mut self) {
@@ -410,10 +422,12 @@ impl Endpoint {
             is_draining: self.services.topics.is_draining(self.lifecycle_view())
                 || !self.services.map.catching_up(self.view.now).is_empty()
                 || self.services.placements.is_draining(self.lifecycle_view()),
+            is_announcing: self.turnover.departure.is_running(),
         };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));
         if self.lifecycle_view().machine.leaving.is_announcing()
+            && !self.turnover.departure.is_running()
             && self.transport.datagrams.waiting() == 0
         {
             self.request_lifecycle(lifecycle::Request::Close);
@@ -428,6 +442,7 @@ impl Endpoint {
                 lifecycle::Notice::Joined => {
                     let former = self.lifecycle.on_joined(&self.view);
                     self.announce_departures(former.as_slice());
+                    self.with_turnover(|it, cx| it.replacement.on_joined(cx));
                     self.review();
                     self.continue_lifecycle();
                 }
@@ -439,6 +454,7 @@ impl Endpoint {
                 lifecycle::Notice::Leave => {
                     self.each_service(|service, cx| service.close(cx, true));
                     self.flush_paths(false);
+                    self.with_turnover(|it, cx| it.departure.begin(cx));
                     self.request(Request::leave());
                 }
                 // `Lifecycle::on_list_message` consumes these replies itself.

@@ -278,6 +278,7 @@ impl Endpoint {
         self.services.map.stop_draining_at(deadline);
         self.services.placements.stop_draining_at(deadline);
         self.services.placements.schedule_last_stops(departure, timeout);
+        self.turnover.departure.end_by(departure);
         self.drain_and_leave(now, timeout);
     }
 

@@ -12,7 +12,7 @@ use core::time::Duration;
 use super::{LifecycleView, NotReady};
 use crate::SocketPeer;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Member, MemberState, Uncertainty};
+use crate::cluster::{Member, Uncertainty};
 
 /// During an outage, the node may declare healthy members failed. Afterwards, it waits this many
 /// probe intervals for them to return. That is enough to recall half of the largest cluster.
@@ -64,7 +64,7 @@ pub(crate) struct Outage {
     /// the end.
     period: Option<RangeInclusive<Duration>>,
     /// Whether the view has ever been fresh.
-    was_fresh: bool,
+    pub(super) was_fresh: bool,
 }
 
 impl Outage {
@@ -111,9 +111,7 @@ impl LifecycleView<'_> {
         }
         let members = self.view.members();
         let uncertainty = match self.uncertainty(true, &members) {
-            Some(Uncertainty::NoMajority { live, .. })
-                if self.is_majority_of_the_rest(&members, live as usize) =>
-            {
+            Some(Uncertainty::NoMajority { .. }) if self.is_majority_of_the_rest(&members) => {
                 self.has_resumed().then_some(Uncertainty::Resumed)
             }
             uncertainty => uncertainty,
@@ -132,11 +130,9 @@ impl LifecycleView<'_> {
             return Ok(());
         }
         let members = self.view.members();
-        let counted = || self.counted(&members);
-        let alive = counted().filter(|it| it.state == MemberState::Alive).count();
-        if 2 * alive <= counted().count() {
+        if !self.count(&members).is_answered() {
             Err(Stale::Unanswered)
-        } else if counted().any(|it| outage.has_lost(it)) {
+        } else if self.counted(&members).any(|it| outage.has_lost(it)) {
             Err(Stale::Recovering)
         } else {
             Ok(())
@@ -153,33 +149,5 @@ impl LifecycleView<'_> {
             .filter(|it| outage.has_lost(it))
             .map(Member::id)
             .collect()
-    }
-
-    /// A conservative, constant-time test of whether the unsuspected members are a majority. It
-    /// lets a healthy node check its freshness without scanning the member list.
-    fn has_clear_majority(self) -> bool {
-        let Self { view, machine, .. } = self;
-        let Some(list) = view.list() else { return false };
-        // A member that has just failed is no longer in `list.size()`, and not yet in the cached
-        // `summary.failed`. It is still in `summary.live`, so take the larger of the two live
-        // counts.
-        let listed = list.size().max(view.summary.live.len() as u32) + view.summary.failed;
-        let alive = list.size().saturating_sub(list.suspected());
-        2 * alive > listed.max(self.expected_size().unwrap_or(0))
-            && machine.remembered.is_empty()
-            && !view.is_alone()
-    }
-
-    /// Whether the live members are a majority once the members that have left are subtracted from
-    /// the expected size. A member that has left cannot be on the other side of a partition.
-    fn is_majority_of_the_rest(self, members: &[Member], live: usize) -> bool {
-        let failed = members.iter().filter(|it| it.state == MemberState::Failed).count();
-        let missing = failed + self.absent(members).len();
-        let size = self.connectivity.shortfall.updated(self, members).remaining_size();
-        // A node does not know of departures whose records had expired before it joined. The last
-        // remaining node need not know them, provided that its view was once fresh. The caller has
-        // checked that the node is ready, so the other members have left and not failed.
-        let is_last = live == 1 && self.connectivity.outage.was_fresh;
-        live > missing && (is_last || 2 * live > size)
     }
 }

@@ -4,6 +4,7 @@
 //! confirmation could then overlook members, so a node that detects such a situation refuses to
 //! send confirmed messages.
 
+use super::counts::Counts;
 use super::{Connectivity, Machine};
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Uncertainty};
@@ -14,16 +15,6 @@ pub(crate) struct LifecycleView<'a> {
     pub(crate) view: &'a NodeView,
     pub(crate) machine: &'a Machine,
     pub(super) connectivity: &'a Connectivity,
-}
-
-pub(crate) struct Counts {
-    live: u32,
-    /// The number of live and failed members. A failed member does not count once a newer process
-    /// with its name has replaced it.
-    pub(crate) known: u32,
-    /// The size that the cluster should have. Unless it is configured, it is `known` plus the
-    /// *absent* members, which the node remembers although they are not on the member list.
-    pub(crate) expected: u32,
 }
 
 impl LifecycleView<'_> {
@@ -59,11 +50,13 @@ impl LifecycleView<'_> {
     /// The reason why `members` may not be the whole cluster, if any. With `only_live`, a live
     /// majority is enough.
     pub(crate) fn uncertainty(self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
-        let Counts { live, known, expected } = self.count(members);
-        if only_live && 2 * live <= known.max(expected) {
-            Some(Uncertainty::NoMajority { live, known: known.max(expected) })
+        let counts = self.count(members);
+        let Counts { live, known, absent, expected, .. } = counts;
+        if only_live && !counts.has_live_majority() {
+            Some(Uncertainty::NoMajority { live, known: counts.size() })
         } else if !only_live && known < expected {
-            Some(Uncertainty::BelowExpectedSize { known, expected })
+            let absent = if self.expected_size().is_none() { absent } else { 0 };
+            Some(Uncertainty::BelowExpectedSize { known, expected, absent })
         } else if self.view.is_alone() && self.machine.may_be_restarting() {
             Some(Uncertainty::JustStarted)
         } else if self.has_resumed() {
@@ -74,15 +67,12 @@ impl LifecycleView<'_> {
     }
 
     /// Like [`uncertainty`](Self::uncertainty) with `only_live`, but skips the scan of all members
-    /// if the cached summary shows a clear majority. The summary may be one probe interval old.
+    /// if the majority is clear.
     pub(crate) fn reviewed_uncertainty(self) -> Option<Uncertainty> {
-        let Self { view, machine, .. } = self;
-        let listed = view.summary.live.len() as u32 + view.summary.failed;
-        let is_clear = 2 * view.summary.alive > listed.max(self.expected_size().unwrap_or(0));
-        if is_clear && machine.remembered.is_empty() && !view.is_alone() && !self.has_resumed() {
+        if self.has_clear_majority() && !self.has_resumed() {
             return None;
         }
-        self.uncertainty(true, &view.members())
+        self.uncertainty(true, &self.view.members())
     }
 
     /// Whether the [members to remember](Self::members_to_remember) can change only when the member
@@ -96,22 +86,6 @@ impl LifecycleView<'_> {
             && machine.remembered.is_empty()
             && machine.forgotten.is_empty()
             && view.summary.namesakes.keys().all(|id| machine.namesakes.attempts(id) == 0)
-    }
-
-    pub(crate) fn count(self, members: &[Member]) -> Counts {
-        let (live, known) = self
-            .counted(members)
-            .fold((0, 0), |(live, known), it| (live + u32::from(it.is_live()), known + 1));
-        let mut absentees = self.absentees(members);
-        absentees.retain(|it| !it.has_left());
-        let absent = absentees.len() as u32;
-        // A configured size already covers the absent members that were loaded from storage. A
-        // member can also become absent during this run, when another process takes its address.
-        // Such a displaced member is still expected in addition to the known members.
-        let displaced = absentees.iter().filter(|it| !it.is_stored()).count() as u32;
-        let least = if displaced > 0 { known + displaced } else { 0 };
-        let expected = self.expected_size().map(|size| size.max(least));
-        Counts { live, known, expected: expected.unwrap_or(known + absent) }
     }
 
     /// Returns the expected cluster size while members are missing. `None` if the node remembers no

@@ -289,7 +289,7 @@ impl KeyJobs {
         let members = self.key_holders(cx)?;
         let known = members.iter().filter(|it| it.state != MemberState::Left).count() as u32;
         if let Some(expected) = cx.view.config.expected_size.filter(|size| known < *size) {
-            let why = Uncertainty::BelowExpectedSize { known, expected };
+            let why = Uncertainty::BelowExpectedSize { known, expected, absent: 0 };
             return Err(RotationError::Uncertain(why));
         }
         let is_named = |member: &Member| options.without.contains(&member.address());

@@ -17,34 +17,34 @@ type Sender<M> = fn(&mut Cx<'_>, &[SocketPeer], M);
 
 /// A service's protocol together with its timers and notices. A message to the node itself is
 /// delivered within the same call. Poll the notices after each call.
-pub(super) struct ServiceMachine<X: Protocol<SocketPeer>> {
-    pub(super) machine: X,
-    pub(super) host: Host<X>,
+pub(crate) struct ServiceMachine<X: Protocol<SocketPeer>> {
+    pub(crate) machine: X,
+    pub(crate) host: Host<X>,
     send: Sender<X::Message>,
     loopback: VecDeque<X::Message>,
 }
 
 impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
-    pub(super) fn new(machine: X, send: Sender<X::Message>, seed: u64) -> Self {
+    pub(crate) fn new(machine: X, send: Sender<X::Message>, seed: u64) -> Self {
         Self { machine, host: Host::new(TICK, seed), send, loopback: VecDeque::new() }
     }
 
-    pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
+    pub(crate) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
         self.run(cx, Input::Event(event));
     }
 
     /// Runs a step without the transport. Any messages are discarded.
-    pub(super) fn observe(&mut self, view: &NodeView, event: Event<SocketPeer, X>) {
+    pub(crate) fn observe(&mut self, view: &NodeView, event: Event<SocketPeer, X>) {
         let Self { machine, host, .. } = self;
         host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event))
             .for_each(drop);
     }
 
-    pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
+    pub(crate) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
         self.run(cx, Input::Change(change));
     }
 
-    pub(super) fn fire_timers(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn fire_timers(&mut self, cx: &mut Cx<'_>) {
         for _ in 0..MAX_TIMERS {
             let Some(timer) = self.host.pop_due(cx.now) else { return };
             self.step(cx, timer);

@@ -14,7 +14,6 @@ pub(crate) struct Summary {
     pub(crate) live: Arc<[SocketPeer]>,
     /// The members that have failed or left.
     pub(crate) departed: BTreeSet<SocketPeer>,
-    pub(crate) alive: u32,
     pub(crate) failed: u32,
     pub(crate) namesakes: BTreeMap<SocketPeer, SocketPeer>,
     /// The start time of the most recently started member, as the time since 1970.
@@ -24,13 +23,12 @@ pub(crate) struct Summary {
 impl Summary {
     /// Summarises `members`, which must be ordered by identity.
     pub(super) fn of(members: &[Member]) -> Self {
-        let count = |state| members.iter().filter(|it| it.state == state).count() as u32;
+        let failed = members.iter().filter(|it| it.state == MemberState::Failed);
         let epochs = members.iter().map(|it| it.id.epoch().0);
         Self {
             live: members.iter().filter(|it| it.is_live()).map(Member::id).collect(),
             departed: members.iter().filter(|it| !it.is_live()).map(Member::id).collect(),
-            alive: count(MemberState::Alive),
-            failed: count(MemberState::Failed),
+            failed: failed.count() as u32,
             namesakes: namesakes(members),
             latest_start: Duration::from_millis(epochs.fold(0, u64::max)),
         }

@@ -195,6 +195,9 @@ pub struct Work {
     /// Whether a subscriber is still catching up, or shards are moving. The flush timeout is
     /// suspended meanwhile.
     pub is_draining: bool,
+    /// Whether the node still repeats the announcement of its departure. The wait for handshakes
+    /// begins afterwards.
+    pub is_announcing: bool,
 }
 
 /// The inputs: requests of the application, and observations from other parts of the node.

@@ -8,7 +8,7 @@
 //!   wait until each message that requires confirmation has an outcome
 //!   poll the live members until each has acknowledged all messages of this node
 //!   wait until the other services, such as the map, have finished their work
-//! announce the departure
+//! announce the departure, until the members have acknowledged it
 //! wait for the handshakes that are needed to send the announcement
 //! ```
 //!
@@ -187,6 +187,9 @@ impl<P: Peer> Leaving<P> {
         settings: &Settings,
         work: Work,
     ) {
+        if self.is_announcing() && work.is_announcing {
+            context.set_timer(settings.linger, Timer::Timeout);
+        }
         let Phase::Flushing(flushing) = &mut self.phase else { return };
         if mem::take(&mut flushing.is_due) {
             flushing.has_asked = true;

@@ -270,6 +270,15 @@ impl<P: Peer> Members<P> {
         }
     }
 
+    /// Raises the age of a failed or departed member, if `record` is still its entry.
+    pub(super) fn backdate(&mut self, record: &Record<P>, age: u16) {
+        let Some(index) = self.by_address.position(&self.peers, &record.peer) else { return };
+        let member = &mut self.list[index];
+        if !member.state.is_live() && member.record(false) == *record {
+            member.age = member.age.max(age);
+        }
+    }
+
     /// Changes an entry, and updates the counters and the digest.
     fn change(&mut self, index: usize, change: impl FnOnce(&mut Member<P>)) {
         let member = &mut self.list[index];

@@ -5,7 +5,7 @@ use tokio::task::yield_now;
 use super::{Service, WriteFailure, refusal};
 use crate::agent::protocol::confirmation::Confirmation;
 use crate::agent::protocol::map::{DeletePrefix, Written};
-use crate::cluster::map::{Write, WriteError};
+use crate::cluster::map::Write;
 
 /// The number of keys after which the task yields.
 const BATCH_KEYS: usize = 512;
@@ -35,7 +35,8 @@ impl Service {
             // ones.
             let confirmed = wanted.filter(|_| made == 0 || made + 1 == writes);
             let result = self.write_one(Write::delete(key), confirmed).await;
-            proof = result.map_err(|error| stopped(error, wanted, made, writes))?;
+            proof = result
+                .map_err(|error| stopped(refusal(&self.cluster, error, wanted, 0), made, writes))?;
             share_thread(made).await;
         }
         Ok(Written { writes, neighbors: self.cluster.links().len(), mark, proof })
@@ -58,13 +59,8 @@ async fn share_thread(keys: usize) {
     }
 }
 
-fn stopped(
-    error: WriteError,
-    wanted: Option<&Confirmation>,
-    made: usize,
-    of: usize,
-) -> WriteFailure {
-    match refusal(error, wanted, 0) {
+fn stopped(failure: WriteFailure, made: usize, of: usize) -> WriteFailure {
+    match failure {
         WriteFailure::Refused(error, reason) if made > 0 => WriteFailure::Refused(
             error,
             format!("after {made} of {of} keys were deleted: {reason}"),

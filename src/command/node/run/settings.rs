@@ -410,6 +410,7 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
     config.forward_secrecy = flags.forward_secrecy.or(file.forward_secrecy).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.member_retention = flags.member_retention.or(file.member_retention);
+    config.replace_crashed = flags.replace_crashed || file.replace_crashed;
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
     config.pacing_interval =
         flags.pacing_interval.or(file.pacing_interval).unwrap_or(config.pacing_interval);

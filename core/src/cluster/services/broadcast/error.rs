@@ -30,7 +30,7 @@ pub enum SendError {
     )]
     NotJoined,
     /// The member list may lack members; see [`Requirement::trust_member_list`](crate::cluster::Requirement::trust_member_list).
-    #[error("{0}, so the message was not sent; wait, or send with `trust_member_list`")]
+    #[error("{0}, so the message was not sent; wait, or send with `trust_member_list`{advice}", advice = advice(.0))]
     Uncertain(Uncertainty),
     /// The number of recipients is below the [required
     /// number](crate::cluster::Requirement::at_least) of acknowledgements.
@@ -65,6 +65,19 @@ pub enum SendError {
         "an earlier run of the node had the same epoch, so nothing was sent; restart it with a greater one"
     )]
     EpochReused,
+}
+
+/// What helps if the missing members are gone for good.
+fn advice(why: &Uncertainty) -> &'static str {
+    match why {
+        Uncertainty::NoMajority { .. } => {
+            "; if a scheduler replaces crashed members under new names, set `replace_crashed`"
+        }
+        Uncertainty::BelowExpectedSize { absent: 1.., .. } => {
+            "; if the `absent_members` are gone for good, `forget` them"
+        }
+        _ => "",
+    }
 }
 
 impl SendError {

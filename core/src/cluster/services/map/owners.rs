@@ -15,9 +15,9 @@ use bytes::Bytes;
 
 use super::Write;
 use super::reading::key;
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::{Entry, Replica};
+use crate::{Peer, SocketPeer};
 
 #[derive(Default)]
 pub(super) struct Owners {
@@ -129,14 +129,31 @@ impl Owners {
         self.all.retain(|_, owner| !owner.keys.is_empty());
         self.is_settled = self.all.values().all(|owner| owner.is_live);
         let mut expired = Vec::new();
-        for owner in self.all.values_mut().filter(|owner| !owner.is_live) {
-            if *owner.absent_since.get_or_insert(view.now) + view.config.limits.retention
-                <= view.now
-            {
+        for (id, owner) in self.all.iter_mut().filter(|(_, owner)| !owner.is_live) {
+            let observed = view.now - *owner.absent_since.get_or_insert(view.now);
+            if observed.max(listed_absence(view, *id)) >= view.config.limits.retention {
                 expired.extend(owner.keys.iter().cloned());
             }
         }
         expired
+    }
+}
+
+/// How long an owner has been gone according to the member list. This can exceed the node's own uptime.
+///
+/// The list has no age for an owner whose address a later process has taken. The time since that
+/// owner's start serves instead. Its entries may thus expire early, but they are hidden anyway, and an
+/// owner that returns writes them again.
+fn listed_absence(view: &NodeView, owner: SocketPeer) -> Duration {
+    match view.list().and_then(|list| list.at_place_of(&owner)) {
+        Some(it) if it.peer.supersedes(&owner) => {
+            view.system_time.saturating_sub(Duration::from_millis(owner.epoch().0))
+        }
+        Some(it) if it.peer == owner && !it.state.is_live() => {
+            // The first interval of an age is incomplete.
+            view.config.probe_interval() * it.age.saturating_sub(1).into()
+        }
+        _ => Duration::ZERO,
     }
 }
 

@@ -69,6 +69,7 @@ fn defaults(settings: &Settings) -> Value {
         "pacing_interval": in_seconds(config.pacing_interval),
         "preset": config.preset,
         "probe_interval": in_seconds(config.probe_interval()),
+        "replace_crashed": config.replace_crashed,
         "skip_history": config.skip_history,
         "skip_lagging": config.skip_lagging,
         "stall_timeout": in_seconds(config.stall_timeout),

@@ -82,6 +82,14 @@ pub(super) struct Flags {
     #[arg(help_heading = CLUSTER, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::duration::file", serialize_with = "seconds")]
     pub(super) member_retention: Option<Duration>,
+    /// Declare that a scheduler replaces crashed members under new names
+    ///
+    /// Each member that joins under a new name then makes the cluster forget one failed member, provided that a majority answers the new member.
+    ///
+    /// Set this on all members, and only if a replaced member never returns.
+    #[arg(long, help_heading = CLUSTER, hide_short_help = true)]
+    #[serde(default)]
+    pub(super) replace_crashed: bool,
 
     /// The name in the member list; with the tags, at most 200 bytes
     #[arg(long, help_heading = NODE)]

@@ -1,0 +1,114 @@
+//! Drives the [departure](crate::protocols::departure) protocol. Its messages are encoded as membership
+//! messages, so every release takes part.
+//!
+//! | message | encoded as |
+//! |---|---|
+//! | `Leaving` | a ping with the recent departures, of which the sender's own is the last |
+//! | `Ack` | an ack that lists the receiver as having left |
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::WINDOW;
+use crate::cluster::config::ticks;
+use crate::cluster::context::Cx;
+use crate::cluster::services::machine::ServiceMachine;
+use crate::protocols::departure::{Departure, Message, Request, Settings};
+use crate::protocols::membership::record::RECORD;
+use crate::protocols::membership::{self, Kind, MAX_RECORDS, Record, State};
+use crate::stacks::provider::Message::List;
+use crate::stacks::standard::Message::Neighbors;
+use crate::transport::frame::Frame;
+use crate::{Change, Event, SocketPeer};
+
+/// The length of a round.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// The rounds take 1.6 s. The life cycle may then wait 0.4 s for handshakes.
+const ROUNDS: u8 = 16;
+
+/// With 5 % loss, a member misses this many announcements once in three million times.
+const ATTEMPTS: u8 = 5;
+
+/// A departure is *recent* for this many probe intervals. Gossip has passed it on by then.
+const RECENT: u16 = 2;
+
+pub(crate) struct Announcement {
+    protocol: ServiceMachine<Departure<SocketPeer>>,
+    /// The firm deadline of the departure, if the application has set one.
+    deadline: Option<Duration>,
+}
+
+impl Announcement {
+    pub(super) fn new() -> Self {
+        let settings =
+            Settings { retry: ticks(RETRY), rounds: ROUNDS, attempts: ATTEMPTS, window: WINDOW };
+        Self { protocol: ServiceMachine::new(Departure::new(settings), send, 0), deadline: None }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.protocol.machine.is_announcing()
+    }
+
+    /// Sets the firm deadline, unless there is an earlier one.
+    pub(crate) fn end_by(&mut self, deadline: Duration) {
+        self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
+    }
+
+    /// Begins the announcement. Its first round is sent even after the deadline.
+    pub(crate) fn begin(&mut self, cx: &mut Cx<'_>) {
+        if cx.view.list().is_some() {
+            self.protocol.step(cx, Event::Request(Request::Leave));
+            self.on_timeout(cx);
+        }
+    }
+
+    /// Looks for an acknowledgement in a message for the member list.
+    pub(crate) fn on_list_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        message: &membership::Message<SocketPeer>,
+    ) {
+        let is_own_departure = |it: &Record<_>| it.peer == cx.view.id() && it.state == State::Left;
+        if self.is_running()
+            && matches!(message.kind, Kind::Ack { .. })
+            && message.records.iter().any(is_own_departure)
+        {
+            self.protocol.step(cx, Event::Message { from, message: Message::Ack });
+        }
+    }
+
+    pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
+        self.protocol.on_neighbor(cx, change);
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        let firm = self.deadline.filter(|_| self.is_running());
+        self.protocol.host.deadline().into_iter().chain(firm).min()
+    }
+
+    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        if self.is_running() && self.deadline.is_some_and(|at| at <= cx.now) {
+            self.protocol.step(cx, Event::Request(Request::Stop));
+        }
+        self.protocol.fire_timers(cx);
+    }
+}
+
+/// Sends an announcement. The node's own record comes last, because a member ignores what a node that
+/// has left says about others.
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], _: Message) {
+    let Some(list) = cx.view.list() else { return };
+    let me = cx.view.id();
+    let capacity = MAX_RECORDS.min(cx.view.config.membership().room() / RECORD);
+    let departed = list.members().iter().filter(|it| it.state == State::Left && it.peer != me);
+    let mut recent = Vec::from_iter(departed.filter(|it| it.age <= RECENT));
+    recent.sort_by_key(|it| it.age);
+    recent.truncate(capacity - 1);
+    recent.extend(list.member(&me));
+    let records = recent.iter().map(|it| Record::new(it.peer, it.incarnation, State::Left));
+    let kind = Kind::Ping { number: 0, prober: None };
+    let message = membership::Message { kind, digest: 0, records: records.collect() };
+    cx.send(to, Frame::Machine(Neighbors(List(message))));
+}
