@@ -2,10 +2,12 @@
 //! *suite* is a small model with the properties that must hold in it.
 
 mod adoption;
+mod ages;
 mod assignment;
 mod averaging;
 mod broadcast_stack;
 mod cyclon;
+mod departure;
 mod gauges;
 mod handover;
 mod handshake;
@@ -25,6 +27,7 @@ mod reach;
 mod reference;
 mod rendezvous;
 mod renyi_erdos;
+mod replacement;
 mod roll_call;
 mod sampling;
 mod search;
@@ -69,6 +72,9 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Negotiation of hosted protocols", negotiation::suites()),
         ("Rendezvous", rendezvous::suites()),
         ("Roll call", roll_call::suites()),
+        ("Graceful departure", departure::suites()),
+        ("Ages of departed members", ages::suites()),
+        ("Replacement of crashed members", replacement::suites()),
         ("Session handshake", handshake::suites()),
         ("The reference model", reference::suites()),
     ];

@@ -4,9 +4,11 @@
 //! A new protocol adds a file to `list/`, and its entry to `BY_PROTOCOL`.
 
 mod adoption;
+mod ages;
 mod averaging;
 mod broadcast_stack;
 mod cyclon;
+mod departure;
 mod gauges;
 mod handover;
 mod handshake;
@@ -25,6 +27,7 @@ mod random_walk;
 mod reach;
 mod rendezvous;
 mod renyi_erdos;
+mod replacement;
 mod roll_call;
 mod sampling;
 mod search;
@@ -77,6 +80,9 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     roll_call::BUGS,
     negotiation::BUGS,
     handover::BUGS,
+    departure::BUGS,
+    ages::BUGS,
+    replacement::BUGS,
 ];
 
 const COUNT: usize = {

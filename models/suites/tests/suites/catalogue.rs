@@ -165,7 +165,9 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The state machines that a node runs outside its main protocol stack. Each entry names the file
 /// that defines a machine's requests, and the suite files that must make those requests.
-const HOSTED: [(&str, &[&str]); 11] = [
+const HOSTED: [(&str, &[&str]); 14] = [
+    ("ages.rs", &["ages.rs"]),
+    ("departure.rs", &["departure.rs"]),
     ("gauges/settings.rs", &["gauges.rs"]),
     ("handover/interface.rs", &["handover/host.rs"]),
     ("key_rotation/messages.rs", &["key_rotation.rs"]),
@@ -175,6 +177,7 @@ const HOSTED: [(&str, &[&str]); 11] = [
     ("map/settings.rs", &["map.rs", "map/host.rs"]),
     ("negotiation.rs", &["negotiation.rs"]),
     ("queries/settings.rs", &["queries.rs"]),
+    ("replacement.rs", &["replacement.rs"]),
     ("roll_call.rs", &["roll_call.rs"]),
     ("topics/settings.rs", &["topics/user.rs"]),
 ];
