@@ -4,8 +4,10 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// The mechanisms outside the model checker that only heavy traffic brings into play, and their checks.
-const MECHANISMS: [&str; 7] = [
+/// The mechanisms that only heavy traffic or churn brings into play, and their checks.
+const MECHANISMS: [&str; 9] = [
+    "restarts under a new name",
+    "members checked for availability",
     "runs of datagrams joined",
     "broadcast trees planned",
     "members skipped by a batch of writes",

@@ -55,9 +55,9 @@ BUGS = {
         "cluster/services/map/pacing.rs", "2 * late <= recipients", "false", search=known(319)
     ),
     "a-minority-confirms": Bug(
-        "cluster/lifecycle/view.rs",
-        "Counts { live, known, expected: expected.unwrap_or(known + absent) }",
-        "Counts { live, known: live, expected: 0 }",
+        "cluster/lifecycle/counts.rs",
+        "Counts { absent, expected, ..counts }",
+        "Counts { known: counts.live, ..counts }",
     ),
     "a-lone-node-vouches": Bug(
         "cluster/lifecycle/freshness.rs", "self.check_contact()", "Ok::<(), Stale>(())"
@@ -254,6 +254,12 @@ BUGS = {
         "cluster/services/map/polling.rs",
         "Some(cx.now + interval)",
         "Some(cx.now + 2 * interval)",
+    ),
+    "a-joiner-replaces-no-member": Bug(
+        "cluster/turnover/replacement.rs", "!config.replace_crashed", "true"
+    ),
+    "a-departure-is-left-to-gossip": Bug(
+        "cluster/turnover/departure.rs", "cx.view.list().is_some()", "false"
     ),
     "a-burst-is-a-black-hole": Bug(
         "protocols/path.rs", "sent.serial >= self.next_round", "true", search=known(57970)

@@ -37,6 +37,8 @@ counters! {
     Rotated: "key rotations completed",
     RotationJudged: "of these, judged against all nodes",
     RotationWaited: "key rotations that waited for an unlisted member",
+    Renamed: "restarts under a new name",
+    AvailabilityJudged: "members checked for availability",
     Forgotten: "members forgotten",
     Delivered: "messages delivered",
     Longest: "messages of 1 MiB delivered",

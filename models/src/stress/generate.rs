@@ -9,6 +9,7 @@
 //! and [`shrink`] simplifies a failing scenario.
 
 mod addresses;
+mod churn;
 pub(super) mod driver;
 pub(super) mod enumeration;
 mod hosted;
@@ -107,6 +108,12 @@ impl Scenario {
             draw.slow_replicas();
             return draw.scenario;
         }
+        // Another seed in 25 tests a cluster whose members a scheduler replaces or removes.
+        if seed % 25 == 17 {
+            draw.churn();
+            return draw.scenario;
+        }
+        draw.scenario.checks_availability = [4, 7].contains(&(seed % 10));
         let is_overlay = seed % 10 == 3;
         let most_nodes = draw.most_nodes(is_overlay);
         draw.settings(most_nodes);

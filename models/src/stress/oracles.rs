@@ -11,6 +11,7 @@
 //!
 //! An oracle that needs no record is a module of plain functions.
 
+pub(crate) mod availability;
 pub(crate) mod broadcast;
 mod catching_up;
 mod confirmation;
@@ -32,6 +33,7 @@ mod succession;
 pub(crate) mod topics;
 pub(crate) mod transport;
 
+use self::availability::AvailabilityOracle;
 use self::broadcast::BroadcastOracle;
 use self::catching_up::CatchUpOracle;
 use self::freshness::FreshnessOracle;
@@ -52,6 +54,7 @@ use super::sim::process::State;
 /// All oracles that keep a record.
 #[derive(Default)]
 pub(crate) struct Oracles {
+    pub(crate) availability: AvailabilityOracle,
     pub(crate) broadcast: BroadcastOracle,
     pub(crate) catch_up: CatchUpOracle,
     pub(crate) freshness: FreshnessOracle,

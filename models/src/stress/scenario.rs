@@ -37,6 +37,10 @@ pub struct Scenario {
     pub(super) driver: Style,
     /// Whether the nodes leave by `drain_and_leave`, which has no firm deadline.
     pub(super) drains: bool,
+    /// Whether each restart of a node has a new name.
+    pub(super) renames: bool,
+    /// Whether a quiet period precedes the recovery, after which a majority must be available.
+    pub(super) checks_availability: bool,
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
@@ -245,6 +249,8 @@ impl Scenario {
             config: Config::default(),
             driver: Style::Plain,
             drains: false,
+            renames: false,
+            checks_availability: false,
             is_encrypted: false,
             has_drift: false,
             has_port_mapping: false,
@@ -410,6 +416,7 @@ impl fmt::Display for Scenario {
             (self.driver == Style::Poll, "the nodes are read by Endpoint::poll".into()),
             (self.driver == Style::Adapter, "the nodes send and receive in batches".into()),
             (self.drains, "a node leaves without a firm deadline".into()),
+            (self.renames, "each restart has a new name".into()),
             (self.is_chained, "each other node joins through the one before it".into()),
             (
                 self.has_port_mapping,
@@ -439,7 +446,15 @@ impl fmt::Display for Scenario {
                 config.max_datagram != usual.max_datagram,
                 format!("max_datagram: {}", config.max_datagram),
             ),
-            (config.expected_size.is_some(), format!("expected_size: {}", self.nodes)),
+            (
+                config.expected_size.is_some(),
+                format!("expected_size: {}", config.expected_size.unwrap_or_default()),
+            ),
+            (
+                config.member_retention.is_some(),
+                format!("member_retention: {:?}", config.member_retention.unwrap_or_default()),
+            ),
+            (config.replace_crashed, "replace_crashed".into()),
             (config.skip_history, "skip_history".into()),
             (config.skip_lagging, "skip_lagging".into()),
             (config.map_fanout != usual.map_fanout, format!("map_fanout: {}", config.map_fanout)),

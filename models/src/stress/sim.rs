@@ -46,6 +46,9 @@ use crate::simulate::{Slab, seeded, source};
 /// The time between two audits.
 pub(crate) const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
 
+/// How long a leaving node waits for acknowledgements: the library's default.
+pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// One run of a scenario.
 pub(crate) struct ClusterSim<'a> {
     pub(crate) cluster: Cluster<'a>,
@@ -94,6 +97,7 @@ impl<'a> ClusterSim<'a> {
 
     fn run(&mut self) -> Verdict {
         self.play()?;
+        self.rest()?;
         self.recover()?;
         self.settle()?;
         self.cluster.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.stop(pid));
@@ -160,6 +164,7 @@ impl<'a> ClusterSim<'a> {
         process.has_awaited_replica |= mechanisms::awaits_replica(&process.endpoint);
         self.notice_readiness(pid);
         self.run_application(pid)?;
+        self.oracles.succession.check_departure(&self.cluster, &self.oracles.map, pid)?;
         self.transmit(pid);
 
         // A client leaves as soon as its work is done.
@@ -179,7 +184,7 @@ impl<'a> ClusterSim<'a> {
         let Some(deadline) = process.endpoint.poll_timeout() else {
             self.stop(pid);
             self.oracles.map.check_flushed_writes(&self.cluster, pid)?;
-            self.oracles.succession.check_departure(&self.cluster, &self.oracles.map, pid)?;
+            self.oracles.availability.on_departure(&self.cluster, pid);
             return self.oracles.broadcast.check_departure(&self.cluster, pid);
         };
         let reads_at = if process.inbox.is_empty() { Duration::MAX } else { process.reads_at };

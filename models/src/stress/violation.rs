@@ -95,6 +95,10 @@ pub enum Invariant {
     /// While a busy writer's polls arrive, a replica that the writer has left behind soon marks its
     /// reads as stale.
     Lag,
+    /// After a quiet period, members that form a majority are ready, fresh, and able to confirm.
+    Availability,
+    /// A member that leaves in order is not listed as failed.
+    Leave,
 }
 
 /// An invariant that does not hold.
@@ -160,6 +164,8 @@ impl fmt::Display for Invariant {
             Self::Departure => "a departure with a reachable taker loses no shard",
             Self::Succession => "the last complete replica stays, or reports the loss",
             Self::Lag => "a replica that was left behind marks its reads",
+            Self::Availability => "a quiet majority is ready, fresh, and confirms",
+            Self::Leave => "an orderly departure is not taken for a crash",
             Self::NoPanic => "the node does not panic",
         })
     }

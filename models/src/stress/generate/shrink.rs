@@ -31,6 +31,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.is_chained = false,
     |it| it.latency = Duration::from_millis(1),
     |it| it.config.expected_size = None,
+    |it| it.config.member_retention = None,
     |it| it.config.skip_history = false,
     |it| it.config.skip_lagging = false,
     |it| it.config.limits = Limits::default(),
@@ -157,7 +158,7 @@ impl Scenario {
         };
         self.nodes -= 1;
         self.seeds = (self.seeds - usize::from(node < self.seeds)).max(1);
-        self.config.expected_size = self.config.expected_size.map(|size| size - 1);
+        self.config.expected_size = self.config.expected_size.map(|size| size.max(2) - 1);
         self.late.retain_mut(keep);
         self.steps.retain_mut(|Step { node, action, .. }| match action {
             Action::SendWhenReady { other, .. }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Generator;
 use crate::stress::scenario::{Action, Fault, Writes};
+use crate::stress::sim::FLUSH_TIMEOUT;
 
 /// The time at which the links become slow. The cluster has formed by then.
 const BEGIN: Duration = Duration::from_secs(10);
@@ -28,15 +29,19 @@ impl Generator {
         let order = Vec::from_iter((first..first + nodes).map(|node| node % nodes));
         let (slow, fast) = order.split_at(if nodes >= 5 { self.number(1..=2) } else { 1 });
         for &node in slow {
-            let link = Fault::Downlink { kilobytes: self.one_of(&[32, 100, 300]) };
-            let length = self.time(15_000..=60_000);
+            let link = Fault::Downlink { kilobytes: self.one_of(&[32, 32, 100, 300]) };
+            let length = self.time(30_000..=90_000);
             self.push(BEGIN, node, Action::Network(link, length));
         }
         let span = self.time(100..=5000);
-        for &writer in &fast[..self.number(1..=2)] {
+        let (writers, others) = fast.split_at(self.number(1..=2));
+        for &writer in writers {
             self.write_bursts(writer, span);
         }
-        self.depart(fast, BEGIN + span);
+        // A writer stays for its own writes in any case. Only a later departure depends on the survey alone.
+        let delay = self.one_of(&[Duration::ZERO, FLUSH_TIMEOUT]);
+        self.depart(writers, BEGIN + span);
+        self.depart(others, BEGIN + span + delay);
         self.scenario.steps.sort_by_key(|step| step.at);
     }
 

@@ -197,7 +197,8 @@ fn longest_interval(cluster: &Cluster<'_>) -> Duration {
 
 /// Whether a writer and a member have run without a pause from `since` on, and list each other.
 fn is_connected(cluster: &Cluster<'_>, by: Pid, member: Pid, since: Duration) -> bool {
-    let has_run = |it: &Process| it.state != State::Stopped && it.paused_until < since;
+    let has_run =
+        |it: &Process| it.state != State::Stopped && !it.has_left() && it.paused_until < since;
     let are_running = has_run(&cluster.processes[by]) && has_run(&cluster.processes[member]);
     let is_open = !cluster.may_lock_out && cluster.last_nat_drop < Some(since);
     are_running && is_open && cluster.lists(by, member) && cluster.lists(member, by)

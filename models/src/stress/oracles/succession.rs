@@ -8,13 +8,15 @@ use super::history::Version;
 use super::map::MapOracle;
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;
-use crate::stress::sim::process::{Pid, Process, State};
+use crate::stress::sim::process::{Pid, Pids, Process, State};
 use crate::stress::violation::{Verdict, ensure};
 
 #[derive(Default)]
 pub(crate) struct SuccessionOracle {
     /// The first write since a member last stopped without having left.
     first_covered: Version,
+    /// The processes that have announced their departure. They may run for a little longer.
+    departed: Pids,
 }
 
 impl SuccessionOracle {
@@ -23,15 +25,19 @@ impl SuccessionOracle {
         self.first_covered = map.next_version();
     }
 
-    /// Checks a process that has just left.
+    /// Checks a process if it has just announced its departure.
     pub(crate) fn check_departure(
-        &self,
+        &mut self,
         cluster: &Cluster<'_>,
         map: &MapOracle,
         pid: Pid,
     ) -> Verdict {
         let Process { name, endpoint, .. } = &cluster.processes[pid];
-        if cluster.scenario.config.overlay.is_some() || !has_successor(cluster, pid) {
+        let has_just_left = cluster.processes[pid].has_left() && self.departed.insert(pid);
+        if !has_just_left
+            || cluster.scenario.config.overlay.is_some()
+            || !has_successor(cluster, pid)
+        {
             return Ok(());
         }
         let unflushed = endpoint.unflushed().unwrap_or_default();
@@ -54,9 +60,9 @@ impl SuccessionOracle {
     }
 }
 
-/// The processes with a replica that have not stopped. Those that are leaving are checked later.
+/// The processes that still serve a replica. Those that are leaving are checked later.
 fn remaining(cluster: &Cluster<'_>) -> impl Iterator<Item = Pid> {
-    let remains = |it: &Process| it.state != State::Stopped && !it.is_client();
+    let remains = |it: &Process| it.state != State::Stopped && !it.is_client() && !it.has_left();
     (0..cluster.processes.len()).filter(move |pid| remains(&cluster.processes[*pid]))
 }
 

@@ -115,6 +115,7 @@ pub(super) fn handle(
             Event::Failed(member) => {
                 cluster.coverage.count(Counter::Failed);
                 oracles.placement.on_failure(cluster, member.id());
+                oracles.availability.check_failure(cluster, pid, member)?;
             }
             Event::Joined(member) => oracles.lag.on_listed(cluster, pid, member.id()),
             Event::Recovered(member) => {

@@ -15,16 +15,13 @@ use rumormill_core::{Epoch, SocketPeer};
 
 use super::cluster::address;
 use super::process::{Clock, Nat, Pid, Process, State};
-use super::{ClusterSim, balancer, disk, workload};
+use super::{ClusterSim, FLUSH_TIMEOUT, balancer, disk, workload};
 use crate::simulate::below;
 use crate::stress::coverage::Counter;
 use crate::stress::oracles::overlay;
 use crate::stress::oracles::queries::{ZONE, zone};
 use crate::stress::scenario::Action;
 use crate::stress::violation::Verdict;
-
-/// How long a leaving node waits for acknowledgements: the library's default.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A map capacity that holds only a few short values.
 const SMALL_CAPACITY: u64 = 600;
@@ -78,6 +75,10 @@ impl ClusterSim<'_> {
         } else {
             format!("{}'{count}", config.name)
         };
+        if self.cluster.scenario.renames && count > 0 {
+            config.name = format!("{}-{count}", config.name);
+            self.cluster.coverage.count(Counter::Renamed);
+        }
         let is_founder = node == 0 && self.cluster.scenario.seeds == 1;
         let seeds = match self.cluster.scenario.is_chained && node >= self.cluster.scenario.seeds {
             _ if self.cluster.scenario.has_virtual_seed => vec![balancer::ADDRESS],
@@ -130,6 +131,7 @@ impl ClusterSim<'_> {
                 node < self.cluster.scenario.seeds,
             );
         }
+        self.oracles.availability.on_start(&self.cluster);
         self.cluster.knowledge.start(pid, has_its_disk);
         self.cluster.nodes[node].incarnations.push(pid);
         self.cluster.last_churn = self.cluster.now;

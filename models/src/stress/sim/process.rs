@@ -144,6 +144,14 @@ impl Process {
         self.state == State::Running && !self.is_client()
     }
 
+    /// Whether the process is a member that has finished its flush, and has announced its departure.
+    pub(crate) fn has_left(&self) -> bool {
+        let is_listed = || self.endpoint.member(self.id()).is_some_and(|it| it.is_live());
+        self.state == State::Leaving
+            && !self.is_client()
+            && (self.endpoint.is_closed() || !is_listed())
+    }
+
     /// The address at which others see the process.
     pub(crate) fn public_address(&self) -> SocketAddr {
         self.nat.as_ref().map_or(self.id().address(), |nat| nat.public)

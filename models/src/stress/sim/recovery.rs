@@ -1,5 +1,6 @@
-//! The last phase of a run, which checks liveness. The faults have ended, and each of these must
-//! happen within a time limit:
+//! The last phase of a run, which checks liveness. The faults have ended. Some runs first check that the
+//! remaining members are available. Then all stopped nodes restart, and each of these must happen within
+//! a time limit:
 //!
 //! 1. All member lists agree, and no sender is blocked. In an overlay, where each node knows only a
 //!    few neighbours, the graph of neighbours is connected.
@@ -18,7 +19,7 @@ use super::process::Pid;
 use super::workload::{broadcast, map, placement};
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
-use crate::stress::oracles::{convergence, freshness, overlay};
+use crate::stress::oracles::{availability, convergence, freshness, overlay};
 use crate::stress::scenario::{Burst, Confirmation, Quorum, Sharding, Writes};
 use crate::stress::violation::{Verdict, ensure};
 
@@ -37,6 +38,19 @@ const LAST_MESSAGE: Burst = Burst {
 const EPOCHS: u32 = 10;
 
 impl ClusterSim<'_> {
+    /// Lets a quiet period pass before any node is restarted, and then checks that a majority is available.
+    pub(super) fn rest(&mut self) -> Verdict {
+        if !self.cluster.scenario.checks_availability {
+            return Ok(());
+        }
+        let interval = self.cluster.scenario.config.probe_interval();
+        self.run_until(self.cluster.now + interval * availability::QUIET)?;
+        if !self.oracles.availability.applies(&self.cluster) {
+            return Ok(());
+        }
+        self.cluster.members().try_for_each(|pid| availability::check(&self.cluster, pid))
+    }
+
     pub(super) fn recover(&mut self) -> Verdict {
         // End the remaining handicaps. One node may have run with a reduced map capacity; crash it,
         // so that it restarts with the normal one. Then start all stopped nodes, and let slow

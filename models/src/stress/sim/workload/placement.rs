@@ -14,7 +14,7 @@ use crate::stress::oracles::owners::OwnerOracle;
 use crate::stress::oracles::placement::{NAME, PlacementOracle};
 use crate::stress::scenario::Sharding;
 use crate::stress::sim::cluster::Cluster;
-use crate::stress::sim::process::{Pid, Process, State};
+use crate::stress::sim::process::{Pid, Process};
 use crate::stress::violation::Verdict;
 
 pub(crate) fn serve(cluster: &mut Cluster<'_>, pid: Pid) {
@@ -79,11 +79,8 @@ fn finish_job(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid: Pid,
 /// Tells the oracle if a process has drained (handed over all its shards) or left the cluster.
 fn notice_departure(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid: Pid) -> Verdict {
     let process = &cluster.processes[pid];
-    let endpoint = &process.endpoint;
-    let has_drained = endpoint.drained(NAME).is_ok();
-    let has_left = process.state == State::Leaving
-        && !process.is_client()
-        && (endpoint.is_closed() || endpoint.member(process.id()).is_none_or(|it| !it.is_live()));
+    let has_drained = process.endpoint.drained(NAME).is_ok();
+    let has_left = process.has_left();
     if has_drained || has_left {
         oracle.check_drain(cluster, pid)?;
     }

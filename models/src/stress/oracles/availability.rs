@@ -1,0 +1,104 @@
+//! Checks that nodes refuse nothing without need: a quiet majority is ready, fresh, and able to confirm.
+//! Also checks that no orderly departure is taken for a crash, since it would then count against that
+//! majority.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Member, Recipients, Requirement};
+use rumormill_core::protocols::membership::Cause;
+
+use crate::stress::coverage::Counter;
+use crate::stress::sim::cluster::Cluster;
+use crate::stress::sim::process::{Pid, Process, State};
+use crate::stress::violation::{Verdict, ensure};
+
+/// The cluster must be available after this many probe intervals without faults, joins or departures.
+pub(crate) const QUIET: u32 = 120;
+
+#[derive(Default)]
+pub(crate) struct AvailabilityOracle {
+    /// The processes that have left in order while all members were reachable, and when they have stopped.
+    departures: BTreeMap<Pid, Duration>,
+    /// The most members that have run at once.
+    most_running: usize,
+}
+
+impl AvailabilityOracle {
+    pub(crate) fn on_start(&mut self, cluster: &Cluster<'_>) {
+        let runs = |it: &&Process| it.state != State::Stopped && !it.is_client();
+        self.most_running = self.most_running.max(cluster.processes.iter().filter(runs).count());
+    }
+
+    /// Records that a process has stopped at the end of an orderly departure.
+    pub(crate) fn on_departure(&mut self, cluster: &Cluster<'_>, pid: Pid) {
+        let is_heard = !cluster.had_outage_since(cluster.now) && !cluster.may_lock_out;
+        if is_heard && cluster.processes[pid].was_ready && !cluster.audiences.is_split {
+            self.departures.insert(pid, cluster.now);
+        }
+    }
+
+    /// Checks a member that a process has declared failed. A process that was still joining may have
+    /// missed the departure.
+    pub(crate) fn check_failure(
+        &self,
+        cluster: &Cluster<'_>,
+        pid: Pid,
+        member: &Member,
+    ) -> Verdict {
+        let Some(&failed) = cluster.pids.get(&member.id()) else { return Ok(()) };
+        let Some(&left_at) = self.departures.get(&failed) else { return Ok(()) };
+        let Process { name, joined, .. } = &cluster.processes[pid];
+        ensure!(
+            joined.is_none_or(|at| at >= left_at)
+                || member.cause() == Some(Cause::Restart)
+                || cluster.scenario.config.overlay.is_some(),
+            Leave,
+            "{name} lists {} as failed, although it has left in order",
+            cluster.processes[failed].name
+        );
+        Ok(())
+    }
+
+    /// Whether the running members can find each other, and are enough that they must be available.
+    pub(crate) fn applies(&self, cluster: &Cluster<'_>) -> bool {
+        let config = &cluster.scenario.config;
+        let size = if config.replace_crashed { self.most_running } else { self.names(cluster) };
+        let size = size.max(config.expected_size.unwrap_or(0) as usize);
+        let has_seeds = (0..cluster.scenario.seeds).all(|seed| cluster.running(seed).is_some());
+        let is_one_cluster = !cluster.audiences.is_split
+            && cluster.members().all(|pid| cluster.audiences.is_established(pid));
+        let can_meet = (has_seeds || is_one_cluster) && !cluster.may_lock_out;
+        2 * cluster.members().count() > size && can_meet && config.overlay.is_none()
+    }
+
+    /// The number of names whose latest process has not left in order.
+    fn names(&self, cluster: &Cluster<'_>) -> usize {
+        let members = cluster.processes.iter().enumerate().filter(|(_, it)| !it.is_client());
+        let latest =
+            BTreeMap::from_iter(members.map(|(pid, it)| (&it.endpoint.config().name, pid)));
+        latest.values().filter(|pid| !self.departures.contains_key(pid)).count()
+    }
+}
+
+/// Checks that a member is ready and fresh, and accepts a message for the live members.
+pub(crate) fn check(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
+    let Process { name, endpoint, .. } = &cluster.processes[pid];
+    let refusals = [
+        endpoint.readiness().err().map(|why| format!("is not ready: {why}")),
+        endpoint.freshness().err().map(|why| format!("is stale: {why}")),
+        endpoint
+            .check_members(&Requirement::from(Recipients::live()))
+            .err()
+            .map(|why| format!("refuses: {why}")),
+    ];
+    let refusal = refusals.into_iter().flatten().next();
+    ensure!(
+        refusal.is_none(),
+        Availability,
+        "after {QUIET} quiet probe intervals, {name} {}",
+        refusal.unwrap_or_default()
+    );
+    cluster.coverage.count(Counter::AvailabilityJudged);
+    Ok(())
+}
