@@ -32,7 +32,8 @@ const REPLACED: &str = "each join replaces a crashed member, also if its failure
 const SPARED: &str = "a join replaces no member that has been heard since";
 const RESTART: &str = "a member that takes over an address replaces no further member";
 
-const SETTINGS: Settings = Settings { timeout: 4, collision: 1, window: 4 };
+/// News of a collision takes up to one round trip, which is one period. `collision` must exceed that.
+const SETTINGS: Settings = Settings { timeout: 4, collision: 2, window: 4 };
 
 /// An answer can take a whole period, and so arrive in the next round.
 const PERIOD: Ticks = Ticks(2);

@@ -33,8 +33,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "announces_for_ever",
         thought: "some member answers in the end",
         file: DEPARTURE,
-        right: "self.rounds += 1;",
-        wrong: "",
+        right: "self.awaited.clear();",
+        wrong: "self.rounds = 0; self.awaited.values_mut().for_each(|sent| *sent = 0);",
     },
     Bug {
         name: "announces_beyond_the_deadline",
