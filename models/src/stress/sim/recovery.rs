@@ -43,6 +43,7 @@ impl ClusterSim<'_> {
         if !self.cluster.scenario.checks_availability {
             return Ok(());
         }
+        self.unchain_all();
         let interval = self.cluster.scenario.config.probe_interval();
         self.run_until(self.cluster.now + interval * availability::QUIET)?;
         if !self.oracles.availability.applies(&self.cluster) {
@@ -64,7 +65,7 @@ impl ClusterSim<'_> {
         for node in 0..self.cluster.scenario.nodes {
             self.start_node(node, false)?;
         }
-        self.cluster.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.unchain(pid));
+        self.unchain_all();
         for process in &mut self.cluster.processes {
             process.time_per_message = Duration::ZERO;
             process.topics.resume(self.cluster.now);
@@ -103,6 +104,11 @@ impl ClusterSim<'_> {
         self.settle_placement(limit)?;
         self.converge(limit)?;
         self.wait_for_freshness(limit)
+    }
+
+    /// Gives each member the cluster's seeds, since a chain breaks at each node that has stopped.
+    fn unchain_all(&mut self) {
+        Vec::from_iter(self.cluster.members()).into_iter().for_each(|pid| self.unchain(pid));
     }
 
     fn wait_for_freshness(&mut self, limit: Duration) -> Verdict {
