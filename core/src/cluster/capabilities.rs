@@ -133,8 +133,8 @@ fn has_space(profile: &Profile, limit: usize) -> bool {
 /// then omits the tag.
 ///
 /// A node with a zone needs the tag to announce that zone. If space is short, it shortens the tag by
-/// dropping the newest capabilities, the receive window or the mark `mtu`. It returns an error if the tag still
-/// does not fit, or if the key is taken.
+/// dropping the newest capabilities, the receive window or the mark `mtu`. It returns an error if the
+/// tag still does not fit, or if the key is taken.
 pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, ConfigError> {
     let zone = &config.zone;
     let limit = config.membership().longest_profile();
