@@ -52,7 +52,7 @@ BUGS = {
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
     ),
     "a-writer-waits-for-the-slowest": Bug(
-        "cluster/services/map/pacing.rs", "2 * late <= recipients", "false", search=known(319)
+        "cluster/services/map/writing/pacing.rs", "2 * late <= recipients", "false", search=known(319)
     ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/counts.rs",
@@ -166,7 +166,7 @@ BUGS = {
     "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
     "dead-versions-return": Bug("protocols/map/replica.rs", "self.seen.insert(dots)", "()"),
     "stored-before-the-commit": Bug(
-        "cluster/services/map/acknowledging.rs", "it.prefix(writer)", "have"
+        "cluster/services/map/receiving/acknowledging.rs", "it.prefix(writer)", "have"
     ),
     "a-failed-commit-is-forgotten": Bug(
         "cluster/services/map/storage.rs", "changed.append(&mut keys)", "()"
@@ -251,7 +251,7 @@ BUGS = {
         "cluster/services/map/receiving.rs", "cx.lifecycle.is_leaving()", "false"
     ),
     "a-skipped-replica-is-told-late": Bug(
-        "cluster/services/map/polling.rs",
+        "cluster/services/map/writing/polling.rs",
         "Some(cx.now + interval)",
         "Some(cx.now + 2 * interval)",
     ),

@@ -25,26 +25,14 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod acknowledging;
-mod clocks;
-mod confirming;
-mod format;
-mod lagging;
-mod leases;
-mod owners;
-mod pacing;
-mod polling;
 mod reading;
 mod receiving;
 mod recovery;
+mod repair;
 mod returning;
-mod routing;
-mod sending;
-mod serving;
 mod starting;
 mod storage;
 mod succession;
-mod watch;
 mod writers;
 mod writing;
 
@@ -52,30 +40,30 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-pub use format::{FORMAT, LoadError, Snapshot};
+pub use reading::watch::{Change, WatchId};
 pub use reading::{Item, MapStatus};
 pub use storage::Commit;
-pub use watch::{Change, WatchId};
+pub use storage::format::{FORMAT, LoadError, Snapshot};
 pub use writing::{Write, WriteError, WriteId};
 
-use self::acknowledging::{Askers, acknowledgement};
-use self::clocks::Clocks;
-use self::confirming::Confirmations;
-use self::lagging::Lagging;
-use self::leases::Leases;
-use self::owners::Owners;
-use self::pacing::Pacing;
-use self::polling::Polling;
 use self::reading::Reader;
+use self::reading::owners::Owners;
+use self::reading::watch::Watches;
+use self::receiving::acknowledging::{Askers, acknowledgement};
+use self::receiving::clocks::Clocks;
 use self::recovery::Recovery;
+use self::repair::serving::Serving;
+use self::repair::sources::Sources;
 use self::returning::CatchUp;
-use self::routing::Routing;
-use self::sending::send;
-use self::serving::Serving;
 use self::starting::FirstSync;
 use self::storage::Storage;
 use self::succession::Succession;
-use self::watch::Watches;
+use self::writing::confirming::Confirmations;
+use self::writing::leases::Leases;
+use self::writing::pacing::Pacing;
+use self::writing::polling::Polling;
+use self::writing::routing::Routing;
+use self::writing::sending::send;
 use super::Service;
 use super::error::check_epoch;
 use super::machine::ServiceMachine;
@@ -101,7 +89,7 @@ pub(crate) struct MapService {
     routing: Routing,
     pacing: Pacing,
     polling: Polling,
-    lagging: Lagging,
+    sources: Sources,
     succession: Succession,
     owners: Owners,
     leases: Leases,
@@ -136,7 +124,7 @@ impl MapService {
             routing: Routing::new(seed.rotate_left(12)),
             pacing: Pacing::default(),
             polling: Polling::default(),
-            lagging: Lagging::default(),
+            sources: Sources::default(),
             succession: Succession::default(),
             leases: Leases::default(),
             watches: Watches::default(),
@@ -475,7 +463,7 @@ impl Service for MapService {
             self.step(cx, timer);
             if is_period {
                 self.succession.writers.on_period();
-                let requests = self.lagging.on_period(cx, &self.protocol.machine);
+                let requests = self.sources.on_period(cx, &self.protocol.machine);
                 requests.into_iter().flatten().for_each(|request| self.request(cx, request));
             }
         }

@@ -1,5 +1,8 @@
 //! Reads keys from this node's replica of the map, and defines the replica's status report.
 
+pub(super) mod owners;
+pub(super) mod watch;
+
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::fmt;
@@ -8,7 +11,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::owners::Owners;
+use self::owners::Owners;
 use crate::SocketPeer;
 use crate::protocols::map::{Entry, Replica};
 

@@ -1,16 +1,17 @@
 //! Handles what other members send to the map service: the messages of the map's protocol, the
 //! polls of writers with their reports, and the receipts that confirm writes.
 
+pub(super) mod acknowledging;
+pub(super) mod clocks;
+
 use core::time::Duration;
 
-use super::acknowledging::acknowledgement;
-use super::clocks::NO_WRITER;
-use super::pacing::answers_polls;
-use super::{MapService, serving};
+use self::acknowledging::acknowledgement;
+use self::clocks::NO_WRITER;
+use super::MapService;
 use crate::cluster::context::Cx;
-use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::unstable::Watermark;
-use crate::protocols::map::{self, Message, Request};
+use crate::protocols::map::{Message, Request};
 use crate::transport::frame::{
     Extension, Frame, MapReport, Receipt, ReplicaState, WritesAck, WritesAsk,
 };
@@ -24,7 +25,7 @@ impl MapService {
         message: Message<SocketPeer>,
     ) {
         let is_left_behind = self.machine().is_synchronized() && self.machine().is_lagging();
-        if is_left_behind && !self.lagging.admit(cx.view, from, &message) {
+        if is_left_behind && !self.sources.admit(cx.view, from, &message) {
             return;
         }
         match message {
@@ -42,49 +43,7 @@ impl MapService {
         }
     }
 
-    fn on_digest(&mut self, cx: &mut Cx<'_>, from: SocketPeer, digest: map::Digest) {
-        cx.transport.paths.open(cx.now, from);
-        if digest.is_synchronized() {
-            self.first_sync.request(cx.view, synchronization::Request::Digest);
-            if !self.machine().is_synchronized() && self.first_sync.avoids(cx.lifecycle, from) {
-                return;
-            }
-        }
-        self.step(cx, Event::Message { from, message: Message::Digest(digest) });
-    }
-
-    pub(super) fn serve(&mut self, cx: &mut Cx<'_>, from: SocketPeer, query: map::Query) {
-        self.succession.on_fetch(cx.now);
-        if cx.transport.paths.has_capacity_for_reply(from) {
-            self.step(cx, Event::Message { from, message: Message::Query(query) });
-        }
-    }
-
-    fn on_answer(&mut self, cx: &mut Cx<'_>, from: SocketPeer, answer: map::Answer) {
-        if answer.is_cut_short() {
-            self.adapt_window(cx, from);
-        }
-        let until = cx.now + 4 * cx.view.config.gossip_interval;
-        let message = match &mut self.storage {
-            Some(storage) => storage.defer(from, Message::Answer(answer), until),
-            None => Some(Message::Answer(answer)),
-        };
-        message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
-    }
-
-    /// Fetches several ranges at once over a long link, as long as the disk keeps up.
-    fn adapt_window(&mut self, cx: &mut Cx<'_>, source: SocketPeer) {
-        let is_long = cx.transport.paths.flow_window(source) > 0;
-        let is_storing = self.storage.as_ref().is_some_and(|it| it.is_behind());
-        // Splits of ranges have the same capability as polls.
-        let is_wide = is_long && !is_storing && answers_polls(cx.view, source);
-        let window = if is_wide { serving::WINDOW } else { 1 };
-        if self.machine().window(source).is_some_and(|it| it != window) {
-            self.request(cx, Request::Window(window));
-        }
-    }
-
-    /// Handles a writer's [poll](super::polling), or a leaving node's [survey](super::succession).
+    /// Handles a writer's [poll](super::writing::polling), or a leaving node's [survey](super::succession).
     pub(crate) fn on_poll(
         &mut self,
         cx: &mut Cx<'_>,
@@ -96,7 +55,7 @@ impl MapService {
             return;
         }
         self.request(cx, Request::Expect(from, watermark));
-        let repair = self.lagging.on_poll(cx.view, &self.protocol.machine, from, watermark);
+        let repair = self.sources.on_poll(cx.view, &self.protocol.machine, from, watermark);
         if let Some(request) = repair {
             self.request(cx, request);
         }

@@ -5,14 +5,16 @@
 //! waits for an individual commit. In particular, changes are gossiped at once: losing the latest
 //! commits in a crash is equivalent to restoring a backup, which is safe.
 
+pub(super) mod format;
+
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 use core::{fmt, mem};
 
+use self::format::{Record, Snapshot};
 use super::Machine;
-use super::format::{self, Record, Snapshot};
 use crate::SocketPeer;
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;

@@ -22,8 +22,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Machine;
-use super::pacing::answers_polls;
 use super::writers::BusyWriters;
+use super::writing::pacing::answers_polls;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;

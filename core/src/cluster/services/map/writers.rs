@@ -3,7 +3,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
-use super::polling::is_busy;
+use super::writing::polling::is_busy;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::Entry;
 

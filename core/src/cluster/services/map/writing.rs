@@ -1,5 +1,12 @@
 //! Writes to the replicated map: puts and deletes, their options, and their errors.
 
+pub(super) mod confirming;
+pub(super) mod leases;
+pub(super) mod pacing;
+pub(super) mod polling;
+pub(super) mod routing;
+pub(super) mod sending;
+
 use alloc::string::String;
 use core::time::Duration;
 

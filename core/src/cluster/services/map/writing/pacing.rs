@@ -19,7 +19,7 @@ use crate::cluster::{Capability, Metrics, Warning};
 use crate::protocols::fanout::Route;
 
 #[derive(Default)]
-pub(super) struct Pacing {
+pub(crate) struct Pacing {
     /// The members to which this node sends bulk writes directly. Each maps to the number of
     /// recipients that it stands for, including itself.
     children: BTreeMap<SocketPeer, usize>,
@@ -32,21 +32,21 @@ pub(super) struct Pacing {
 
 /// Whether this node may leave a member behind. An overlay has no member list to poll, and a node
 /// with a memory limit has no room for the queues of lagging members.
-pub(super) fn may_skip(view: &NodeView, member: SocketPeer) -> bool {
+pub(crate) fn may_skip(view: &NodeView, member: SocketPeer) -> bool {
     !view.is_overlay() && !view.config.budget().is_limited() && answers_polls(view, member)
 }
 
-pub(super) fn answers_polls(view: &NodeView, member: SocketPeer) -> bool {
+pub(crate) fn answers_polls(view: &NodeView, member: SocketPeer) -> bool {
     view.get(member).is_some_and(|it| it.announces(Capability::Watermarks))
 }
 
 /// Whether no other member answers. Such a member is never skipped.
-pub(super) fn is_sole_recipient(cx: &Cx<'_>, member: SocketPeer) -> bool {
+pub(crate) fn is_sole_recipient(cx: &Cx<'_>, member: SocketPeer) -> bool {
     !cx.view.neighbors().any(|other| other != member && cx.transport.paths.is_answering(other))
 }
 
 impl Pacing {
-    pub(super) fn on_route(&mut self, view: &NodeView, route: &Route<SocketPeer>) {
+    pub(crate) fn on_route(&mut self, view: &NodeView, route: &Route<SocketPeer>) {
         self.children = view.neighbors().map(|member| (member, 1)).collect();
         self.skippable = view.neighbors().filter(|member| may_skip(view, *member)).collect();
         for (child, share) in route.clone().split(view.config.map_fanout.into()) {
@@ -60,7 +60,7 @@ impl Pacing {
     }
 
     /// Whether a write has to wait. If so, notes for whom.
-    pub(super) fn blocks(&mut self, cx: &Cx<'_>) -> bool {
+    pub(crate) fn blocks(&mut self, cx: &Cx<'_>) -> bool {
         let paths = &cx.transport.paths;
         let mut behind = Vec::from_iter(paths.behind());
         if behind.is_empty() {
@@ -86,7 +86,7 @@ impl Pacing {
 
     /// Names the members that keep the writer waiting. If no recipient keeps up, the writer's own
     /// link is the probable cause, and no member is named.
-    pub(super) fn warn_of_slow_replicas(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn warn_of_slow_replicas(&mut self, cx: &mut Cx<'_>) {
         if !self.bottlenecks.is_due(cx.now) {
             return;
         }
@@ -103,7 +103,7 @@ impl Pacing {
         }
     }
 
-    pub(super) fn report(&self, metrics: &mut Metrics) {
+    pub(crate) fn report(&self, metrics: &mut Metrics) {
         metrics.held_back_by.extend(self.bottlenecks.reported());
     }
 }

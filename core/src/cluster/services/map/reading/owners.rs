@@ -13,14 +13,14 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::Write;
-use super::reading::key;
+use super::key;
+use crate::cluster::services::map::Write;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::{Entry, Replica};
 use crate::{Peer, SocketPeer};
 
 #[derive(Default)]
-pub(super) struct Owners {
+pub(crate) struct Owners {
     all: BTreeMap<SocketPeer, Owner>,
     /// This node's own ephemeral entries that have just been removed, without a newer write
     /// replacing them. The node will write them again.
@@ -41,7 +41,7 @@ struct Owner {
 }
 
 impl Owners {
-    pub(super) fn of(replica: &Replica) -> Self {
+    pub(crate) fn of(replica: &Replica) -> Self {
         let mut owners = Self::default();
         for entry in replica.entries(&[]) {
             if let Some(owner) = entry.owner() {
@@ -51,17 +51,17 @@ impl Owners {
         owners
     }
 
-    pub(super) fn is_visible(&self, entry: &Entry) -> bool {
+    pub(crate) fn is_visible(&self, entry: &Entry) -> bool {
         let is_live = |owner| self.all.get(&owner).is_some_and(|it| it.is_live);
         !entry.is_tombstone() && entry.owner().is_none_or(is_live)
     }
 
-    pub(super) fn hidden(&self) -> usize {
+    pub(crate) fn hidden(&self) -> usize {
         self.all.values().filter(|owner| !owner.is_live).map(|owner| owner.keys.len()).sum()
     }
 
     /// Updates the index of owners after an entry has changed.
-    pub(super) fn track(&mut self, view: &NodeView, old: Option<&Entry>, new: Option<&Entry>) {
+    pub(crate) fn track(&mut self, view: &NodeView, old: Option<&Entry>, new: Option<&Entry>) {
         if let Some((old, id)) = old.zip(old.and_then(Entry::owner)) {
             self.all.entry(id).or_default().keys.remove(key(old));
             self.is_settled = false;
@@ -84,24 +84,24 @@ impl Owners {
 
     /// Returns a write that restores one of this node's lost entries. The entry moves to
     /// `postponed`, and stays there for a retry unless the write takes effect.
-    pub(super) fn pop_lost(&mut self) -> Option<Write> {
+    pub(crate) fn pop_lost(&mut self) -> Option<Write> {
         let (key, value) = self.lost.pop_first()?;
         self.postponed.insert(key.clone(), value.clone());
         Some(Write::put(key, value).ephemeral())
     }
 
     /// Gives up restoring an entry of this node.
-    pub(super) fn abandon(&mut self, key: &str) {
+    pub(crate) fn abandon(&mut self, key: &str) {
         self.postponed.remove(key);
     }
 
-    pub(super) fn retry_postponed(&mut self) {
+    pub(crate) fn retry_postponed(&mut self) {
         self.lost.append(&mut self.postponed);
     }
 
     /// Updates whether an owner is live. If that has changed, returns its keys, each with its new
     /// visibility.
-    pub(super) fn update(
+    pub(crate) fn update(
         &mut self,
         view: &NodeView,
         id: SocketPeer,
@@ -116,13 +116,13 @@ impl Owners {
         })
     }
 
-    pub(super) fn ids(&self) -> Vec<SocketPeer> {
+    pub(crate) fn ids(&self) -> Vec<SocketPeer> {
         self.all.keys().copied().collect()
     }
 
     /// Forgets the owners without entries. Returns the keys whose owners have been absent for the
     /// retention time.
-    pub(super) fn review(&mut self, view: &NodeView) -> Vec<String> {
+    pub(crate) fn review(&mut self, view: &NodeView) -> Vec<String> {
         if self.is_settled {
             return Vec::new();
         }

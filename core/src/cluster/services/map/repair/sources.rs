@@ -20,9 +20,9 @@
 //!   else compare with the next member of the zone  ▷ Random digests rarely come from the own zone
 //! ```
 
-use super::Machine;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
+use crate::cluster::services::map::Machine;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::unstable::Watermark;
 use crate::protocols::map::{Dot, Message, Request};
@@ -51,7 +51,7 @@ const SEARCH: u32 = 10;
 
 /// Durations are in periods of the map. All fields restart when the lag ends.
 #[derive(Default)]
-pub(super) struct Lagging {
+pub(crate) struct Sources {
     duration: u32,
     /// How long the pass has waited for its next answer.
     unanswered: u32,
@@ -67,9 +67,9 @@ pub(super) struct Lagging {
     substitute: Option<SocketPeer>,
 }
 
-impl Lagging {
+impl Sources {
     /// Counts a period of the map, and returns the requests for its protocol.
-    pub(super) fn on_period(
+    pub(crate) fn on_period(
         &mut self,
         cx: &Cx<'_>,
         map: &Machine,
@@ -98,7 +98,7 @@ impl Lagging {
     }
 
     /// Looks for a source after a poll of `writer`, and returns the request for that.
-    pub(super) fn on_poll(
+    pub(crate) fn on_poll(
         &mut self,
         view: &NodeView,
         map: &Machine,
@@ -151,7 +151,7 @@ impl Lagging {
     }
 
     /// Notes a message that arrives while the replica lags, and returns whether to handle it.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         &mut self,
         view: &NodeView,
         from: SocketPeer,

@@ -24,17 +24,17 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
-use super::reading::key;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
+use crate::cluster::services::map::reading::key;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Capability, Warning};
 use crate::protocols::map::Entry;
 use crate::transport::frame::{Receipt, WritesAck};
 
 /// The writer id that marks a clock message. Real ids are random 128-bit numbers.
-pub(super) const NO_WRITER: u128 = 0;
+pub(crate) const NO_WRITER: u128 = 0;
 
 /// Clock offsets up to this value are not reported. Synchronised clocks differ by far less.
 const TOLERANCE: Duration = Duration::from_secs(5);
@@ -51,12 +51,12 @@ const INHERITED: u64 = 1000;
 const ROUND: u32 = 30;
 
 #[derive(Default)]
-pub(super) struct Clocks {
+pub(crate) struct Clocks {
     /// The clock offset of each member whose offset exceeds `TOLERANCE`, in milliseconds. It is
     /// positive if the member's clock is ahead.
-    pub(super) offsets: BTreeMap<SocketPeer, i64>,
+    pub(crate) offsets: BTreeMap<SocketPeer, i64>,
     /// The writes of other nodes that were from the future when they arrived.
-    pub(super) future_writes: u64,
+    pub(crate) future_writes: u64,
     /// The members that were asked in this round.
     asked: BTreeSet<SocketPeer>,
     next_round: Duration,
@@ -65,7 +65,7 @@ pub(super) struct Clocks {
 impl Clocks {
     /// Warns if an entry received from `from` has a timestamp in the future. `before` is the key's
     /// previous timestamp, or the replica's lower bound for new timestamps if that is greater.
-    pub(super) fn on_entry(
+    pub(crate) fn on_entry(
         &mut self,
         cx: &mut Cx<'_>,
         from: SocketPeer,
@@ -86,7 +86,7 @@ impl Clocks {
         }
     }
 
-    pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: WritesAck) {
+    pub(crate) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: WritesAck) {
         let WritesAck { have: sent, stored: reply, .. } = message;
         let now = time(cx.view);
         let Some(theirs) = reply else {
@@ -113,7 +113,7 @@ impl Clocks {
         cx.events.warn_about(cx.now, WarningKey::Clock, warning);
     }
 
-    pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn review(&mut self, cx: &mut Cx<'_>) {
         let view = cx.view;
         if self.next_round <= cx.now {
             self.next_round = cx.now + view.config.probe_interval() * ROUND;

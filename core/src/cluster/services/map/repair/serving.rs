@@ -14,7 +14,7 @@ use crate::util::budget;
 
 /// The number of queries that a replica keeps in flight on a long link. The answers to half of them
 /// fill the send window of a path.
-pub(super) const WINDOW: u8 = 16;
+pub(crate) const WINDOW: u8 = 16;
 
 /// The limit on the size of all waiting queries, in bytes.
 const CAPACITY: usize = 8 << 20;
@@ -23,7 +23,7 @@ const CAPACITY: usize = 8 << 20;
 const RETRY: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
-pub(super) struct Serving {
+pub(crate) struct Serving {
     waiting: BTreeMap<SocketPeer, VecDeque<Query>>,
     retry_at: Duration,
     /// The time until which a peer's next query may arrive. A leaving node stays until then.
@@ -31,16 +31,16 @@ pub(super) struct Serving {
 }
 
 impl Serving {
-    pub(super) fn deadline(&self) -> Option<Duration> {
+    pub(crate) fn deadline(&self) -> Option<Duration> {
         (!self.waiting.is_empty()).then_some(self.retry_at)
     }
 
-    pub(super) fn is_idle(&self, now: Duration) -> bool {
+    pub(crate) fn is_idle(&self, now: Duration) -> bool {
         self.waiting.is_empty() && self.until <= now
     }
 
     /// Returns the query if it is to be answered now.
-    pub(super) fn admit(&mut self, cx: &Cx<'_>, from: SocketPeer, query: Query) -> Option<Query> {
+    pub(crate) fn admit(&mut self, cx: &Cx<'_>, from: SocketPeer, query: Query) -> Option<Query> {
         self.until = cx.now + cx.view.config.gossip_interval;
         if query.begins_pass() {
             self.waiting.remove(&from);
@@ -57,7 +57,7 @@ impl Serving {
     }
 
     /// Takes a waiting query whose path has room for the answer.
-    pub(super) fn pop_due(&mut self, cx: &Cx<'_>) -> Option<(SocketPeer, Query)> {
+    pub(crate) fn pop_due(&mut self, cx: &Cx<'_>) -> Option<(SocketPeer, Query)> {
         self.deadline().filter(|at| *at <= cx.now)?;
         let paths = &cx.transport.paths;
         let due = self.waiting.iter_mut().find(|(peer, _)| !paths.has_repair_backlog(**peer));

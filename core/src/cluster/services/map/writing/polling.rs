@@ -38,7 +38,7 @@ const BUSY: u32 = 8;
 const FLUSHING: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
-pub(super) struct Polling {
+pub(crate) struct Polling {
     /// The bytes that this node has written since it last polled all members.
     volume: u64,
     /// The number of this node's writes at each of the latest rounds, oldest first.
@@ -49,18 +49,18 @@ pub(super) struct Polling {
 }
 
 impl Polling {
-    pub(super) fn deadline(&self) -> Option<Duration> {
+    pub(crate) fn deadline(&self) -> Option<Duration> {
         self.next_round
     }
 
-    pub(super) fn on_write(&mut self, view: &NodeView, size: u64) {
+    pub(crate) fn on_write(&mut self, view: &NodeView, size: u64) {
         self.volume += size;
         if self.next_round.is_none() && is_busy(view, self.volume) {
             self.next_round = Some(view.now + view.config.gossip_interval);
         }
     }
 
-    pub(super) fn on_report(&mut self, from: SocketPeer, have: u64, replica: ReplicaState) {
+    pub(crate) fn on_report(&mut self, from: SocketPeer, have: u64, replica: ReplicaState) {
         if let Some(member) = self.members.get_mut(&from) {
             let have = if replica == ReplicaState::Unavailable { member.sent } else { have };
             member.acknowledged = member.acknowledged.max(have);
@@ -69,7 +69,7 @@ impl Polling {
 
     /// Polls a member that joins or returns while others lag, since it may copy from one of them.
     /// Also resumes polling a member that was declared failed while it lagged.
-    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer, written: u64) {
+    pub(crate) fn on_member(&mut self, view: &NodeView, id: SocketPeer, written: u64) {
         if self.next_round.is_some() && id != view.id() {
             self.include(view, id, written);
         }
@@ -80,7 +80,7 @@ impl Polling {
 
     /// Sends the polls if a round is due, and then returns the members' progress. `next` is the dot of
     /// this node's next write.
-    pub(super) fn on_timeout(
+    pub(crate) fn on_timeout(
         &mut self,
         cx: &mut Cx<'_>,
         next: Dot,
@@ -112,14 +112,14 @@ impl Polling {
         Some(self.members.values().copied().collect())
     }
 
-    pub(super) fn flush(&mut self, now: Duration, written: u64) {
+    pub(crate) fn flush(&mut self, now: Duration, written: u64) {
         self.is_flushing = true;
         self.written.fill(written);
         self.next_round = self.next_round.map(|at| at.min(now + FLUSHING));
     }
 
     /// Declares all writes due, since no further poll will tell a skipped member of its lag.
-    pub(super) fn close(&mut self, cx: &mut Cx<'_>, next: Dot) {
+    pub(crate) fn close(&mut self, cx: &mut Cx<'_>, next: Dot) {
         if self.next_round.take().is_some() {
             let to = Vec::from_iter(cx.view.neighbors().filter(|id| may_skip(cx.view, *id)));
             let watermark =
@@ -145,6 +145,6 @@ impl Polling {
 }
 
 /// Whether writes of this many bytes make their writer busy.
-pub(super) fn is_busy(view: &NodeView, volume: u64) -> bool {
+pub(crate) fn is_busy(view: &NodeView, volume: u64) -> bool {
     volume >= u64::from(view.config.limits.batch / BUSY).max(1)
 }

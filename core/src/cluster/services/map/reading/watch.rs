@@ -8,8 +8,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
-use super::Item;
-use super::reading::Reader;
+use super::{Item, Reader};
 use crate::cluster::Stale;
 
 /// Identifies a watch of the map.
@@ -92,7 +91,7 @@ impl Watch {
 }
 
 impl Watches {
-    pub(super) fn on_change(&mut self, key: &str, was_visible: bool, is_visible: bool) {
+    pub(crate) fn on_change(&mut self, key: &str, was_visible: bool, is_visible: bool) {
         let has_passed = |watch: &Watch| watch.cursor.as_deref().is_none_or(|cursor| key <= cursor);
         for (id, watch) in
             self.all.iter_mut().filter(|(_, it)| key.starts_with(&it.prefix) && has_passed(it))
@@ -133,11 +132,11 @@ impl Watches {
         }
     }
 
-    pub(super) fn reports_freshness(&self) -> bool {
+    pub(crate) fn reports_freshness(&self) -> bool {
         self.all.values().any(|watch| watch.marks.is_some())
     }
 
-    pub(super) fn is_stale(&self) -> bool {
+    pub(crate) fn is_stale(&self) -> bool {
         self.stale.is_some()
     }
 
@@ -165,7 +164,7 @@ impl Watches {
         })
     }
 
-    pub(super) fn poll(&mut self, id: WatchId, reader: Reader<'_>) -> Option<Change> {
+    pub(crate) fn poll(&mut self, id: WatchId, reader: Reader<'_>) -> Option<Change> {
         let watch = self.all.get_mut(&id)?;
         if let (Some(verdict), Some(marks)) = (watch.due_mark(self.stale), &mut watch.marks) {
             marks.reported = Some(verdict);

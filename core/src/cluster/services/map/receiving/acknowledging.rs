@@ -7,17 +7,17 @@ use alloc::collections::BTreeMap;
 use core::mem;
 use core::time::Duration;
 
-use super::storage::Storage;
 use crate::SocketPeer;
 use crate::cluster::MAX_MEMBERS;
 use crate::cluster::context::Cx;
+use crate::cluster::services::map::storage::Storage;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::Replica;
 use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 
 /// The latest open acknowledgement request of each member.
 #[derive(Default)]
-pub(super) struct Askers {
+pub(crate) struct Askers {
     all: BTreeMap<SocketPeer, Asker>,
     /// Whether an acknowledgement may be due.
     has_progress: bool,
@@ -32,16 +32,16 @@ struct Asker {
 }
 
 impl Askers {
-    pub(super) fn note_progress(&mut self) {
+    pub(crate) fn note_progress(&mut self) {
         self.has_progress = !self.all.is_empty();
     }
 
-    pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+    pub(crate) fn deadline(&self, now: Duration) -> Option<Duration> {
         self.has_progress.then_some(now)
     }
 
     /// Remembers a request. Returns whether there was capacity.
-    pub(super) fn insert(&mut self, view: &NodeView, from: SocketPeer, ask: WritesAsk) -> bool {
+    pub(crate) fn insert(&mut self, view: &NodeView, from: SocketPeer, ask: WritesAsk) -> bool {
         let has_capacity = !view.config.client && self.all.len() < MAX_MEMBERS as usize;
         if has_capacity {
             let until = view.now + 4 * view.config.gossip_interval;
@@ -51,7 +51,7 @@ impl Askers {
         has_capacity
     }
 
-    pub(super) fn acknowledge(
+    pub(crate) fn acknowledge(
         &mut self,
         cx: &mut Cx<'_>,
         replica: &Replica,
@@ -73,7 +73,7 @@ impl Askers {
 
 /// Counts the writes of `writer` that this node has received, and those that it has stored. Both
 /// counts run from the first write up to the first gap.
-pub(super) fn acknowledgement(
+pub(crate) fn acknowledgement(
     replica: &Replica,
     storage: Option<&Storage>,
     writer: u128,

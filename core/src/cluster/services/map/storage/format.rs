@@ -24,8 +24,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-use super::Item;
 use crate::cluster::lifecycle::StoredMembers;
+use crate::cluster::services::map::Item;
 use crate::protocols::map::{Entry, Interval, Replica};
 
 /// The version of the format of a stored map.
@@ -40,7 +40,7 @@ const COMPLETE: u8 = b'c';
 const PARTIAL: u8 = b'p';
 
 /// A key of the store, and its value; `None` removes it.
-pub(super) type Record = (Vec<u8>, Option<Bytes>);
+pub(crate) type Record = (Vec<u8>, Option<Bytes>);
 
 /// The label, the floor, the checksum, and whether the replica is complete.
 type Header = (String, u64, u128, bool);
@@ -49,11 +49,11 @@ type Header = (String, u64, u128, bool);
 /// The default value is the empty state of a new node.
 #[derive(Clone, Default)]
 pub struct Snapshot {
-    pub(super) replica: Replica,
+    pub(crate) replica: Replica,
     pub(crate) members: StoredMembers,
     /// The cluster's label. `None` if nothing was stored, or the map has just been adopted.
     pub(crate) label: Option<String>,
-    pub(super) is_complete: bool,
+    pub(crate) is_complete: bool,
 }
 
 /// Why the records of a store were refused.
@@ -75,7 +75,7 @@ impl Snapshot {
     /// Reads all keys and values of a store, in any order, and verifies them.
     ///
     /// # Errors
-    /// If the records are damaged, or a [commit](super::Commit) was stored only in part. In that
+    /// If the records are damaged, or a [commit](crate::cluster::map::Commit) was stored only in part. In that
     /// case, start the node with an empty store. It then copies the map from the other members.
     pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
         records: impl IntoIterator<Item = (K, V)>,
@@ -126,8 +126,8 @@ impl Snapshot {
     }
 
     /// Whether the replica may lack keys. A replica is partial when it is new or becomes
-    /// [full](super::MapStatus::full), and stays partial until it has been
-    /// [synchronised](super::MapStatus::synchronized). Releases up to 0.1.2 do not record this.
+    /// [full](crate::cluster::map::MapStatus::full), and stays partial until it has been
+    /// [synchronised](crate::cluster::map::MapStatus::synchronized). Releases up to 0.1.2 do not record this.
     #[must_use]
     pub fn is_partial(&self) -> bool {
         !self.is_complete
@@ -158,16 +158,16 @@ fn read_header(bytes: &[u8]) -> Result<Header, LoadError> {
     }
 }
 
-pub(super) fn checksum(replica: &Replica) -> u128 {
+pub(crate) fn checksum(replica: &Replica) -> u128 {
     replica.fingerprint().wrapping_add(replica.floor().into())
 }
 
-pub(super) fn header(label: &str, replica: &Replica, is_complete: bool) -> Record {
+pub(crate) fn header(label: &str, replica: &Replica, is_complete: bool) -> Record {
     let mark = if is_complete { COMPLETE } else { PARTIAL };
     encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica), mark))
 }
 
-pub(super) fn members(StoredMembers { others, unlisted, own, address }: &StoredMembers) -> Record {
+pub(crate) fn members(StoredMembers { others, unlisted, own, address }: &StoredMembers) -> Record {
     encoded(MEMBERS, &(others, unlisted, own, address))
 }
 
@@ -183,11 +183,11 @@ fn take_appended<T: Default + DeserializeOwned>(bytes: &[u8]) -> postcard::Resul
     if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }
 
-pub(super) fn entry(key: &[u8], entry: Option<&Entry>) -> Record {
+pub(crate) fn entry(key: &[u8], entry: Option<&Entry>) -> Record {
     ([&[ENTRY], key].concat(), entry.map(|entry| Bytes::from_owner(entry.encoded().clone())))
 }
 
-pub(super) fn interval(interval: &Interval, is_present: bool) -> Record {
+pub(crate) fn interval(interval: &Interval, is_present: bool) -> Record {
     ([&[SEEN], &interval.encode()[..]].concat(), is_present.then(Bytes::new))
 }
 

@@ -27,13 +27,13 @@ use crate::cluster::{Capability, Event, Member, Requirement, SendError, Warning}
 use crate::reach::Millionths;
 use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 
-pub(super) struct Confirmations {
+pub(crate) struct Confirmations {
     writer: u128,
     /// The confirmations in progress, in the order of their writes.
     tracker: Tracker<Awaited>,
     /// The members that had not acknowledged this node's writes when it left. `None` unless the
     /// node has left with unconfirmed writes.
-    pub(super) unflushed: Option<Vec<Member>>,
+    pub(crate) unflushed: Option<Vec<Member>>,
 }
 
 struct Awaited {
@@ -47,22 +47,22 @@ struct Awaited {
 }
 
 impl Confirmations {
-    pub(super) fn new(writer: u128) -> Self {
+    pub(crate) fn new(writer: u128) -> Self {
         Self { writer, tracker: Tracker::default(), unflushed: None }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.tracker.pending.is_empty()
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
+    pub(crate) fn deadline(&self) -> Option<Duration> {
         self.tracker.deadline()
     }
 
     /// Selects the recipients of a confirmed write. A requirement with `at_least` needs no complete
     /// member list. It therefore also works in an *overlay*, where a node knows only a few
     /// neighbours.
-    pub(super) fn audience(
+    pub(crate) fn audience(
         &self,
         lifecycle: LifecycleView<'_>,
         requirement: &Requirement,
@@ -81,7 +81,7 @@ impl Confirmations {
             .ok_or(WriteError::Unconfirmable(SendError::NoRecipients))
     }
 
-    pub(super) fn start(
+    pub(crate) fn start(
         &mut self,
         cx: &mut Cx<'_>,
         id: Option<WriteId>,
@@ -105,7 +105,7 @@ impl Confirmations {
 
     /// Begins the *flush*: a leaving node waits until the other members have its writes. Members
     /// that do not support the map are skipped. In an overlay, one neighbour is enough.
-    pub(super) fn flush(&mut self, cx: &mut Cx<'_>, writes: u64) {
+    pub(crate) fn flush(&mut self, cx: &mut Cx<'_>, writes: u64) {
         let mut members = Vec::from_iter(cx.view.neighbors());
         let paths = &cx.transport.paths;
         // Two signs show that a member supports the map: an open reliable connection to it, or its
@@ -130,7 +130,7 @@ impl Confirmations {
 
     /// Ends all confirmations when the node stops. A node that is isolated or has not joined had
     /// nobody to flush to, so its writes are reported as unconfirmed.
-    pub(super) fn close(&mut self, cx: &mut Cx<'_>, had_to_flush: bool) {
+    pub(crate) fn close(&mut self, cx: &mut Cx<'_>, had_to_flush: bool) {
         let all = mem::take(&mut self.tracker).pending;
         let is_unasked = had_to_flush && all.values().all(|it| it.data.id.is_some());
         if is_unasked
@@ -142,7 +142,7 @@ impl Confirmations {
         all.into_values().for_each(|pending| self.report(cx, pending));
     }
 
-    pub(super) fn on_acknowledgement(&mut self, now: Duration, from: SocketPeer, ack: WritesAck) {
+    pub(crate) fn on_acknowledgement(&mut self, now: Duration, from: SocketPeer, ack: WritesAck) {
         let mut is_decided = false;
         for pending in self.tracker.pending.values_mut().filter(|_| ack.writer == self.writer) {
             match if pending.data.is_stored { ack.stored } else { Some(ack.have) } {
@@ -157,11 +157,11 @@ impl Confirmations {
         }
     }
 
-    pub(super) fn on_member(&mut self, view: &NodeView, id: SocketPeer) {
+    pub(crate) fn on_member(&mut self, view: &NodeView, id: SocketPeer) {
         self.tracker.on_member(view, id);
     }
 
-    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+    pub(crate) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         // A leaving node does not wait for members that have failed or left.
         let is_over = |it: &Pending<Awaited>| match it.data.id {
             Some(_) => it.is_missed(cx.view),

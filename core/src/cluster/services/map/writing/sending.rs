@@ -11,7 +11,7 @@ use crate::protocols::map::Message;
 use crate::transport::frame::Frame;
 use crate::transport::path::{Bulk, Class};
 
-pub(super) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
+pub(crate) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
     let class = match message {
         // A digest needs no retransmission, so send it as a plain datagram, which saves the
         // acknowledgement.

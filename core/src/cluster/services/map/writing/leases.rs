@@ -8,7 +8,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 #[derive(Default)]
-pub(super) struct Leases {
+pub(crate) struct Leases {
     by_key: BTreeMap<String, Duration>,
     by_deadline: BTreeSet<(Duration, String)>,
 }
@@ -16,7 +16,7 @@ pub(super) struct Leases {
 impl Leases {
     /// Makes a key expire `ttl` after `now`, replacing its previous expiry time. If `ttl` is
     /// `None`, the key no longer expires.
-    pub(super) fn set(&mut self, key: &str, now: Duration, ttl: Option<Duration>) {
+    pub(crate) fn set(&mut self, key: &str, now: Duration, ttl: Option<Duration>) {
         self.remove(key);
         if let Some(deadline) = ttl.map(|ttl| now.saturating_add(ttl)) {
             self.by_key.insert(key.into(), deadline);
@@ -24,17 +24,17 @@ impl Leases {
         }
     }
 
-    pub(super) fn remove(&mut self, key: &str) {
+    pub(crate) fn remove(&mut self, key: &str) {
         if let Some((key, deadline)) = self.by_key.remove_entry(key) {
             self.by_deadline.remove(&(deadline, key));
         }
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
+    pub(crate) fn deadline(&self) -> Option<Duration> {
         self.by_deadline.first().map(|(deadline, _)| *deadline)
     }
 
-    pub(super) fn pop_expired(&mut self, now: Duration) -> Option<String> {
+    pub(crate) fn pop_expired(&mut self, now: Duration) -> Option<String> {
         self.deadline().filter(|deadline| *deadline <= now)?;
         let (_, key) = self.by_deadline.pop_first()?;
         self.by_key.remove(&key);

@@ -23,7 +23,7 @@ use crate::protocols::fanout::{Progress, Route, saves_copies};
 /// congestion control needs after each change of relays.
 const LIFETIME: u32 = 30;
 
-pub(super) struct Routing {
+pub(crate) struct Routing {
     random: Xoshiro256PlusPlus,
     valid_until: Duration,
     route: Route<SocketPeer>,
@@ -31,7 +31,7 @@ pub(super) struct Routing {
 }
 
 impl Routing {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self {
             random: SeedableRng::seed_from_u64(seed),
             valid_until: Duration::ZERO,
@@ -40,13 +40,13 @@ impl Routing {
         }
     }
 
-    pub(super) fn invalidate(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.valid_until = Duration::ZERO;
     }
 
     /// Returns a new route if the current one has expired. A node with a memory limit never uses
     /// relays, because sending directly lets all recipients share one buffer.
-    pub(super) fn poll(&mut self, view: &NodeView) -> Option<Route<SocketPeer>> {
+    pub(crate) fn poll(&mut self, view: &NodeView) -> Option<Route<SocketPeer>> {
         if view.now < self.valid_until || view.config.budget().is_limited() {
             return None;
         }
@@ -65,7 +65,7 @@ impl Routing {
     }
 
     /// Judges the members by their progress, and returns a new route if a rank has changed.
-    pub(super) fn judge(
+    pub(crate) fn judge(
         &mut self,
         view: &NodeView,
         mut members: Vec<Progress<SocketPeer>>,
