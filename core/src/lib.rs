@@ -120,6 +120,9 @@ pub mod unstable {
     pub mod buffer {
         pub use crate::util::buffer::copy_into;
     }
+    pub mod currency {
+        pub use crate::protocols::currency::*;
+    }
     pub mod departure {
         pub use crate::protocols::departure::*;
     }

@@ -266,6 +266,7 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
                     "overtaking",
                     "relaying",
                     "turnover",
+                    "currency",
                     "watermarks",
                 ]
                 .contains(&it)

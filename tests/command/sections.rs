@@ -60,7 +60,7 @@ async fn all_machines_replay_and_one_that_differs_is_named() -> Result {
     let (code, text, sections) = replay("sections", &trace)?;
     assert!(code == Some(0) && text.contains("- protocol counter, not compared"), "{text}");
     let busy = ["map", "topics", "queries", "gauges", "life cycle"].map(|it| (it, 5));
-    for (machine, steps) in busy.into_iter().chain([("synchronization", 0), ("history", 0)]) {
+    for (machine, steps) in busy.into_iter().chain([("currency", 0), ("history", 0)]) {
         let section = sections.iter().find(|it| it["machine"] == machine).ok_or(machine)?;
         assert!(section["steps"].as_u64() > Some(steps) && section["cut"] == false, "{text}");
     }

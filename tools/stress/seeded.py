@@ -52,7 +52,10 @@ BUGS = {
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
     ),
     "a-writer-waits-for-the-slowest": Bug(
-        "cluster/services/map/writing/pacing.rs", "2 * late <= recipients", "false", search=known(319)
+        "cluster/services/map/writing/pacing.rs",
+        "2 * late <= recipients",
+        "false",
+        search=known(319),
     ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/counts.rs",
@@ -63,7 +66,10 @@ BUGS = {
         "cluster/lifecycle/freshness.rs", "self.check_contact()", "Ok::<(), Stale>(())"
     ),
     "a-map-is-fresh-before-it-has-caught-up": Bug(
-        "cluster/services/map/recovery.rs", "replicas(view).next().is_some()", "false"
+        "cluster/services/map/currency/outage.rs", "lifecycle.view.list()?", "None?"
+    ),
+    "a-returning-replica-stays-stale": Bug(
+        "protocols/currency/outage.rs", "self.outage = None", "()"
     ),
     "a-recovered-node-stays-stale": Bug(
         "cluster/lifecycle/readiness.rs", "self.outage.is_unanswered = false", "()"
@@ -158,7 +164,7 @@ BUGS = {
         search=known(7486),
     ),
     "a-restarted-seed-is-synchronised": Bug(
-        "cluster/services/map/starting.rs",
+        "cluster/services/map/currency/starting.rs",
         "has_majority && !lifecycle.machine.may_be_restarting()",
         "true",
         search=known(3606),
@@ -243,12 +249,12 @@ BUGS = {
         "cluster/endpoint/output.rs", "services.queries.readable.pop_first()", "None"
     ),
     "the-last-replica-leaves": Bug(
-        "cluster/services/map/succession.rs",
+        "protocols/currency/survey.rs",
         "self.members_with(Some(ReplicaState::Complete)).next()",
         "self.replicas.iter().find(|(_, it)| it.is_some()).map(|(id, _)| *id)",
     ),
     "a-leaving-replica-is-a-successor": Bug(
-        "cluster/services/map/receiving.rs", "cx.lifecycle.is_leaving()", "false"
+        "cluster/services/map/currency.rs", "cx.lifecycle.is_leaving()", "false"
     ),
     "a-skipped-replica-is-told-late": Bug(
         "cluster/services/map/writing/polling.rs",

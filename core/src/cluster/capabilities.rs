@@ -77,11 +77,14 @@ pub enum Capability {
     /// The member tells a node that copies its list how long ago members failed or left. It also answers a
     /// new member that [replaces](Config::replace_crashed) a crashed one.
     Turnover,
+    /// The member always answers a node that asks for a comparison of their maps. It also tells a member
+    /// when writes to the map skip that member.
+    Currency,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -95,6 +98,7 @@ impl Capability {
         Self::Watermarks,
         Self::Moving,
         Self::Turnover,
+        Self::Currency,
     ];
 
     fn bit(self) -> u64 {
@@ -118,6 +122,7 @@ impl fmt::Display for Capability {
             Self::Watermarks => "watermarks",
             Self::Moving => "moving",
             Self::Turnover => "turnover",
+            Self::Currency => "currency",
         })
     }
 }

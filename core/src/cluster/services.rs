@@ -164,7 +164,7 @@ impl Services {
             (Section::built_in("topics"), &mut self.topics.protocol),
             (Section::built_in("queries"), &mut self.queries.protocol),
             (Section::built_in("gauges"), &mut self.gauges.protocol),
-            (Section::built_in("synchronization"), &mut self.map.first_sync.protocol),
+            (Section::built_in("currency"), &mut self.map.currency.protocol),
             (Section::built_in("history"), &mut self.broadcast.history.protocol),
         ];
         self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
@@ -215,7 +215,10 @@ impl Services {
                 self.map.on_poll(cx, from, watermark, is_survey)
             }
             Frame::Extension(Extension::MapReport { report, is_survey }) => {
-                self.map.on_report(cx.now, from, report, is_survey)
+                self.map.on_report(cx, from, report, is_survey)
+            }
+            Frame::Extension(Extension::MapSkipped { is_direct }) => {
+                self.map.on_skipped(cx, from, is_direct)
             }
             Frame::Extension(relayed) => {
                 return relay::receive(cx, &mut self.broadcast, &mut self.map, from, relayed);

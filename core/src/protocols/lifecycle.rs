@@ -30,8 +30,8 @@
 //! Messages and timers only record what has happened. Decisions are made on [`Request::Continue`],
 //! which the caller sends after the member list has also handled the input.
 //!
-//! Two further state machines start once the node has joined: [`Synchronization`] fetches the first
-//! copy of the replicated map, and [`History`] finds which broadcasts predate the node.
+//! A further state machine starts once the node has joined: [`History`] finds which broadcasts predate
+//! the node.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -49,7 +49,6 @@ mod namesakes;
 mod remembered;
 mod reuse;
 mod seeds;
-pub mod synchronization;
 
 pub use crate::protocols::lifecycle::absentees::{Absentee, Listed, Origin};
 pub use crate::protocols::lifecycle::history::History;
@@ -64,7 +63,6 @@ pub use crate::protocols::lifecycle::remembered::Remembered;
 pub use crate::protocols::lifecycle::reuse::Recall;
 use crate::protocols::lifecycle::reuse::{Evidence, Recipient};
 pub use crate::protocols::lifecycle::seeds::Seeds;
-pub use crate::protocols::lifecycle::synchronization::Synchronization;
 
 /// The maximum number of seeds that this node asks an unknown peer about, to find out whether both
 /// belong to one cluster. A peer that knows none of eight seeds is unlikely to know the rest.

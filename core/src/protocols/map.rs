@@ -72,8 +72,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Peer, Protocol};
 
+mod completeness;
 mod entry;
-mod lagging;
 mod leaf;
 mod message;
 mod pass;
@@ -84,8 +84,8 @@ mod settings;
 mod spreading;
 mod tree;
 
+use crate::protocols::map::completeness::Completeness;
 pub use crate::protocols::map::entry::{Dot, Entry, InvalidEntry, MAX_KEY, MAX_VALUE, Write};
-use crate::protocols::map::lagging::Completeness;
 pub(crate) use crate::protocols::map::message::QUERY;
 pub use crate::protocols::map::message::{Answer, Digest, Message, Query};
 use crate::protocols::map::pass::Pass;
@@ -99,7 +99,7 @@ use crate::protocols::map::spreading::Relaying;
 /// Internals for the suites. Any release may change them.
 #[doc(hidden)]
 pub mod unstable {
-    pub use crate::protocols::map::lagging::Watermark;
+    pub use crate::protocols::map::completeness::Mark;
 }
 
 /// The upper bound on stamps and counters.
@@ -129,7 +129,7 @@ pub struct Map<P: Peer> {
     backoff: u16,
     /// The number of consecutive passes in which the driver dropped a message for lack of memory.
     overflows: u8,
-    completeness: Completeness<P>,
+    completeness: Completeness,
 }
 
 impl<P: Peer> Map<P> {
@@ -164,13 +164,6 @@ impl<P: Peer> Map<P> {
     #[must_use]
     pub fn next_dot(&self) -> Dot {
         self.next
-    }
-
-    /// Whether the replica is synchronised. It becomes so by catching up with a synchronised
-    /// replica, or when the caller [declares](Request::Synchronized) it synchronised.
-    #[must_use]
-    pub fn is_synchronized(&self) -> bool {
-        self.completeness.is_synchronized()
     }
 
     /// Whether the replica lacks entries because it is at capacity.
@@ -337,12 +330,9 @@ impl<P: Peer> Map<P> {
         }
     }
 
-    /// Returns a digest if the replica is *blank*, meaning that it has never seen a write. Other
-    /// replicas return `None`, since they send a digest in every period anyway. The digest claims
-    /// to be unsynchronised, so that the receiver answers even if its replica is equal.
-    pub(crate) fn blank_digest(&self) -> Option<Message<P>> {
-        let digest = Digest { is_synchronized: false, ..self.digest(false) };
-        self.replica.is_blank().then_some(Message::Digest(digest))
+    /// Builds a reply that makes its receiver pull if the replicas differ, whatever their counts are.
+    fn summons(&self) -> Digest {
+        Digest { seen: u64::MAX, ..self.digest(true) }
     }
 
     /// Compares digests, and starts a pass if needed (lines 12 to 14).
@@ -362,7 +352,6 @@ impl<P: Peer> Map<P> {
             }
             return;
         }
-        self.completeness.find_orphans(context.neighborhood());
         let differs = theirs.fingerprint != self.replica.fingerprint();
         let ours = (self.replica.seen().dots(), self.replica.floor(), self.replica.fingerprint());
         let is_behind = (theirs.seen, theirs.floor, theirs.fingerprint) > ours;
@@ -370,7 +359,8 @@ impl<P: Peer> Map<P> {
         let may_wait =
             self.relaying.is_receiving && theirs.is_synchronized && theirs.seen < u64::MAX;
         // Another incomplete replica is probably slow, too, and a pass with it would not end the lag.
-        let seeks_other = self.is_lagging() && !theirs.is_synchronized && !is_overdue;
+        let seeks_other =
+            self.is_lagging() && !theirs.is_synchronized && !is_overdue && !theirs.is_summons();
         if !differs {
             self.mark_caught_up(theirs.is_synchronized);
             context.notify(Notice::Compared { with: from, result: Comparison::Equal });
@@ -387,7 +377,7 @@ impl<P: Peer> Map<P> {
     /// Records that this replica has caught up with another one.
     fn mark_caught_up(&mut self, is_other_synchronized: bool) {
         if is_other_synchronized {
-            self.completeness.synchronize();
+            self.synchronize();
         }
         self.declined = 0;
         self.is_full = false;
@@ -422,10 +412,10 @@ impl<P: Peer> Protocol<P> for Map<P> {
             Message::Writes { entries, relay } => self.on_writes(context, entries, relay),
             Message::Routed { entries, route, .. } => self.on_routed(context, entries, route),
             Message::Digest(digest) => self.on_digest(context, from, digest),
+            Message::Compare => context.send(Message::Digest(self.summons()), &[from]),
             Message::Query(query) => context.send(Message::Answer(self.answer(query)), &[from]),
             Message::Answer(answer) => self.on_answer(context, from, answer),
         }
-        self.review_lags();
         self.purge_tombstones(context);
     }
 
@@ -460,11 +450,10 @@ impl<P: Peer> Protocol<P> for Map<P> {
                 context.send(Message::Digest(self.digest(false)), &[peer]);
             }
             Request::Compare(_) => {}
-            Request::Synchronized => {
-                self.completeness.find_orphans(context.neighborhood());
-                self.completeness.synchronize();
-            }
-            Request::Expect(writer, watermark) => self.expect(writer, watermark),
+            Request::Insist(peer) => context.send(Message::Compare, &[peer]),
+            Request::Synchronized => self.synchronize(),
+            Request::Mark(mark) => self.set_mark(mark),
+            Request::Abandon => self.pass = None,
             Request::Progress => self.prolong_pass(),
             Request::Window(queries) => self.set_window(queries),
             Request::Switch(peer) => self.switch_source(context, peer),

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::path::Packet;
 use crate::SocketPeer;
+use crate::protocols::currency::{Report, Watermark};
 use crate::protocols::lifecycle::Stage;
-use crate::protocols::map::unstable::Watermark;
 use crate::protocols::negotiation::{self, ProtocolId};
 use crate::protocols::{ages, gauges, handover, map, queries, reach, replacement, topics};
 use crate::stacks::standard::Message;
@@ -115,32 +115,16 @@ pub(crate) enum Extension {
     /// its sender is leaving. A survey may also ask about the writes of another node.
     MapPoll { watermark: Watermark, is_survey: bool },
     /// Answers a `MapPoll`.
-    MapReport { report: MapReport, is_survey: bool },
+    MapReport { report: Report, is_survey: bool },
     /// Asks how long ago these members failed or left.
     AgesAsk(Box<ArrayVec<ages::Entry<SocketPeer>, MAX_AGES>>),
     /// Answers an `AgesAsk`.
     Ages(Box<ArrayVec<ages::Age<SocketPeer>, MAX_AGES>>),
     /// A message between a member and a joiner that replaces a crashed member.
     Replacement(replacement::Message),
-}
-
-/// What a member reports about its replica of the map.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(crate) struct MapReport {
-    /// The writer that the poll was about.
-    pub(crate) writer: u128,
-    /// The member has the first `have` writes of that writer.
-    pub(crate) have: u64,
-    pub(crate) replica: ReplicaState,
-}
-
-/// How a member judges its own replica.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(crate) enum ReplicaState {
-    Complete,
-    CatchingUp,
-    /// The replica is full, or its node is leaving. Nobody should rely on it, or wait for it.
-    Unavailable,
+    /// The sender has dropped writes to the map that were meant for the receiver. If `is_direct`, the sender
+    /// is their writer, and has found its own path to the receiver too slow.
+    MapSkipped { is_direct: bool },
 }
 
 /// An acknowledgement request or an acknowledgement that can travel through another member.
@@ -270,7 +254,7 @@ mod tests {
         }
 
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..13_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..14_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

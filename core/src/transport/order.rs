@@ -17,7 +17,9 @@ pub(super) fn of(frame: &Frame, payload: usize) -> Order {
         Frame::Handover(_, envelope) => of_handover(&envelope.message),
         Frame::Gauges(_)
         | Frame::Negotiation(_)
-        | Frame::Extension(Extension::Receipt(Receipt::WritesAck(_))) => Order::URGENT,
+        | Frame::Extension(
+            Extension::Receipt(Receipt::WritesAck(_)) | Extension::MapSkipped { .. },
+        ) => Order::URGENT,
         _ => Order::default(),
     }
 }

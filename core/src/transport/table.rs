@@ -206,10 +206,30 @@ impl Paths {
     /// Whether the peer answers, but is so far behind that a frame of this class is better left to
     /// anti-entropy. A longer queue would delay the frames of other services.
     pub(crate) fn is_far_behind(&self, peer: SocketPeer, class: Class) -> bool {
+        self.is_delayed(peer, class, LAG, Duration::ZERO)
+            || self.is_delayed(peer, class, LAG / 4, LONG_WAIT)
+    }
+
+    /// The peers that answer, and whose paths are backlogged for at least this time.
+    pub(crate) fn delayed_by(&self, wait: Duration) -> impl Iterator<Item = SocketPeer> {
+        let is_delayed =
+            move |it: &SocketPeer| self.is_delayed(*it, Class::Plain, self.backlog(), wait);
+        self.backlogged.iter().copied().filter(is_delayed)
+    }
+
+    /// Whether the peer answers, but a frame of this class would wait behind at least `bytes`, and for at
+    /// least the time `wait`.
+    pub(crate) fn is_delayed(
+        &self,
+        peer: SocketPeer,
+        class: Class,
+        bytes: usize,
+        wait: Duration,
+    ) -> bool {
         let Some(sender) = self.sender(peer).filter(|it| !it.is_stalled()) else { return false };
         let queued =
             if class == Class::Paced { sender.bulk.paced_bytes() } else { sender.bulk.bytes() };
-        queued >= LAG || queued >= LAG / 4 && sender.time_to_send(queued) >= LONG_WAIT
+        queued >= bytes && sender.time_to_send(queued) >= wait
     }
 
     /// Whether the writer of paced frames must wait for the peers that are `behind`, if it may skip
@@ -343,6 +363,12 @@ impl Paths {
             Some(bytes) => self.note_backlog(to, bytes),
             None => self.dropped += 1,
         }
+    }
+
+    /// Drops the writes to the map that wait for a peer, and returns the number of their frames.
+    pub(crate) fn drop_writes(&mut self, now: Duration, peer: SocketPeer) -> u64 {
+        let dropped = self.with(now, peer, |path| path.sender.bulk.drop_writes());
+        dropped.unwrap_or_default() as u64
     }
 
     /// Queues an urgent frame. Such frames have a reserve, so that a full queue does not drop them.

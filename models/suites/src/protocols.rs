@@ -6,6 +6,7 @@ mod ages;
 mod assignment;
 mod averaging;
 mod broadcast_stack;
+mod currency;
 mod cyclon;
 mod departure;
 mod gauges;
@@ -65,6 +66,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Node lifecycle", lifecycle::suites()),
         ("Key rotation", key_rotation::suites()),
         ("Replicated map", map::suites()),
+        ("Currency of replicas", currency::suites()),
         ("Topics", topics::suites()),
         ("Queries", queries::suites()),
         ("Gauges", gauges::suites()),

@@ -333,7 +333,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("bytes", "Size of the map.", map.bytes),
         ("capacity_bytes", "Size limit of the map.", map.capacity),
         ("synchronized", "Whether the first synchronisation is complete.", map.synchronized.into()),
-        ("lagging", "Whether a writer has left the replica behind.", map.lagging.into()),
+        ("lagging", "Whether the replica is known to lack writes.", map.lagging.into()),
         ("full", "Whether the replica lacks keys for want of capacity.", map.full.into()),
         ("durable", "Whether the node has a data directory.", map.durable.into()),
         ("unstored_keys", "Changed keys that are not stored yet.", map.unstored),

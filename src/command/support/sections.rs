@@ -8,8 +8,9 @@ use rumormill::protocols::map::Map;
 use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
 use rumormill::trace::{Replayed, SectionError};
+use rumormill::unstable::currency::Currency;
 use rumormill::unstable::handover::Handover;
-use rumormill::unstable::lifecycle::{History, Lifecycle, Synchronization};
+use rumormill::unstable::lifecycle::{History, Lifecycle};
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
 
@@ -30,7 +31,7 @@ const BUILT_IN: [(&str, Replay); 5] = [
 /// `handover` section exists only for each placement that the node serves.
 const OPTIONAL: [(&str, Replay); 3] = [
     ("handover", Section::replay::<Handover<_>>),
-    ("synchronization", Section::replay::<Synchronization<_>>),
+    ("currency", Section::replay::<Currency<_>>),
     ("history", Section::replay::<History<_>>),
 ];
 

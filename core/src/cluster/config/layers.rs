@@ -8,7 +8,8 @@ use core::time::Duration;
 
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, RETENTION, millionths};
 use crate::protocols::averaging::counts_within;
-use crate::protocols::lifecycle::{self, Role, Trust, history, synchronization};
+use crate::protocols::currency::{self, synchronization};
+use crate::protocols::lifecycle::{self, Role, Trust, history};
 use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership, Profile};
 use crate::protocols::rendezvous::Rendezvous;
@@ -288,11 +289,32 @@ impl Config {
         }
     }
 
-    /// The settings of the first synchronisation of the map.
-    pub(crate) fn synchronization(&self) -> synchronization::Settings {
-        let period = self.probe_ticks();
-        let timeout = ticks(self.stall_timeout);
-        synchronization::Settings { retry: ticks(self.probe_interval() / 10), period, timeout }
+    /// The settings that decide whether the replica of the map is current.
+    pub(crate) fn currency(&self) -> currency::Settings {
+        let interval = self.gossip_interval;
+        let round = interval.min(Duration::from_millis(500)) / 2;
+        let retry = interval / 2;
+        let rounds = |time: Duration| time.as_nanos().div_ceil(round.as_nanos()).min(60_000) as u16;
+        currency::Settings {
+            synchronization: synchronization::Settings {
+                retry: ticks(self.probe_interval() / 10),
+                period: self.probe_ticks(),
+                timeout: ticks(self.stall_timeout),
+            },
+            round: ticks(round),
+            // A slow writer polls within four intervals, which excuses its writes. One round is added,
+            // since a debt can arise just before the end of a round.
+            grace: rounds((interval * 4).max(Duration::from_secs(2))) + 1,
+            // A poll declares writes due that are two intervals old. They get a further second by default.
+            grace_after_poll: 5,
+            // A node exchanges about one digest in each interval.
+            search: rounds(interval * 20),
+            retry: ticks(retry),
+            reviews: 10,
+            surveys: 8,
+            // A value of the maximum size takes two minutes at 70 kbit/s.
+            stalled_surveys: (Duration::from_secs(120).as_nanos() / retry.as_nanos()) as u32 + 1,
+        }
     }
 
     /// The settings for skipping the broadcasts that were sent before the node joined. All rounds

@@ -322,7 +322,7 @@ impl Endpoint {
                 lifecycle.on_list_notice(view, transport, events, &notice);
                 self.roll_call.on_list_notice(view, transport, &notice);
                 if let Some(id) = returned {
-                    self.services.map.on_returned(lifecycle.with_view(view), id);
+                    self.services.map.currency.on_returned(lifecycle.with_view(view), id);
                 }
             }
             Overlay(partial_view::Notice::Overlay(notice)) => {
@@ -393,7 +393,7 @@ impl Endpoint {
         let outage = &mut self.lifecycle.connectivity.outage;
         if outage.is_outnumbered != self.roll_call.is_outnumbered() {
             outage.is_outnumbered = self.roll_call.is_outnumbered();
-            self.services.map.detect_outage(self.lifecycle.with_view(&self.view));
+            self.services.map.currency.detect_outage(self.lifecycle.with_view(&self.view));
         }
         while let Some((member, verdict)) = self.roll_call.poll_verdict(&self.view) {
             self.pass_message(member, verdict);

@@ -7,6 +7,7 @@ use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::map::{Change, Commit, Item, MapStatus, WatchId, Write, WriteError, WriteId};
 use crate::cluster::{Requirement, Stale};
+use crate::protocols::currency::Currency;
 use crate::protocols::map::Map;
 
 /// # The replicated map
@@ -79,6 +80,14 @@ impl Endpoint {
     #[must_use]
     pub fn map_machine(&self) -> &Map<SocketPeer> {
         self.services.map.machine()
+    }
+
+    /// The state machine that decides whether the replica is current. For the stress test; not part of the
+    /// public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn map_currency(&self) -> &Currency<SocketPeer> {
+        self.services.map.currency.machine()
     }
 
     /// The state of the local replica.

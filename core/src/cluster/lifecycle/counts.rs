@@ -68,7 +68,7 @@ impl LifecycleView<'_> {
     }
 
     /// A conservative test of whether the unsuspected members are a majority by all three verdicts.
-    /// It takes constant time, so a healthy node need not scan its member list.
+    /// The test takes constant time, so a healthy node need not scan its member list.
     pub(super) fn has_clear_majority(self) -> bool {
         let Self { view, machine, .. } = self;
         let Some(list) = view.list() else { return false };

@@ -44,7 +44,7 @@ pub enum Stale {
     /// The replica has not been compared with the others since a partition or a pause.
     #[error("the node has only just reached the other members again, and is catching up")]
     MapOutdated,
-    /// A writer has left the replica behind, because the node or its link is too slow.
+    /// The replica has known for some seconds that it lacks writes, for example because its link is slow.
     #[error("the node's replica lags behind the writes of another member, and is catching up")]
     MapLagging,
     /// The driver's time has [gone back](crate::cluster::Warning::TimeWentBack), and has not caught up.

@@ -13,20 +13,40 @@ use crate::trace::{Budget, Section};
 use crate::{Change, Event, Protocol, SocketPeer};
 
 /// Wraps a service's message in a frame, and sends it with the appropriate traffic class.
+pub(crate) trait Outlet<M> {
+    fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: M);
+}
+
+/// An outlet without state.
 type Sender<M> = fn(&mut Cx<'_>, &[SocketPeer], M);
+
+impl<M> Outlet<M> for Sender<M> {
+    fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: M) {
+        self(cx, to, message);
+    }
+}
 
 /// A service's protocol together with its timers and notices. A message to the node itself is
 /// delivered within the same call. Poll the notices after each call.
-pub(crate) struct ServiceMachine<X: Protocol<SocketPeer>> {
+pub(crate) struct ServiceMachine<
+    X: Protocol<SocketPeer>,
+    O = Sender<<X as Protocol<SocketPeer>>::Message>,
+> {
     pub(crate) machine: X,
     pub(crate) host: Host<X>,
-    send: Sender<X::Message>,
+    pub(crate) outlet: O,
     loopback: VecDeque<X::Message>,
 }
 
 impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
     pub(crate) fn new(machine: X, send: Sender<X::Message>, seed: u64) -> Self {
-        Self { machine, host: Host::new(TICK, seed), send, loopback: VecDeque::new() }
+        Self::with_outlet(machine, send, seed)
+    }
+}
+
+impl<X: Protocol<SocketPeer>, O: Outlet<X::Message>> ServiceMachine<X, O> {
+    pub(crate) fn with_outlet(machine: X, outlet: O, seed: u64) -> Self {
+        Self { machine, host: Host::new(TICK, seed), outlet, loopback: VecDeque::new() }
     }
 
     pub(crate) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
@@ -52,7 +72,7 @@ impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
     }
 
     fn run(&mut self, cx: &mut Cx<'_>, mut input: Input<X>) {
-        let Self { machine, host, send, loopback } = self;
+        let Self { machine, host, outlet, loopback } = self;
         let me = cx.view.id();
         loop {
             for (to, message) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
@@ -60,9 +80,13 @@ impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
                     loopback.push_back(message);
                 } else if to.contains(&me) {
                     loopback.push_back(message.clone());
-                    send(cx, &Vec::from_iter(to.iter().copied().filter(|it| *it != me)), message);
+                    outlet.send(
+                        cx,
+                        &Vec::from_iter(to.iter().copied().filter(|it| *it != me)),
+                        message,
+                    );
                 } else {
-                    send(cx, &to, message);
+                    outlet.send(cx, &to, message);
                 }
             }
             let Some(message) = loopback.pop_front() else { return };
@@ -71,7 +95,7 @@ impl<X: Protocol<SocketPeer>> ServiceMachine<X> {
     }
 }
 
-impl<X: Protocol<SocketPeer>> Recordable for ServiceMachine<X> {
+impl<X: Protocol<SocketPeer>, O> Recordable for ServiceMachine<X, O> {
     fn record(&mut self, section: Section, budget: &Budget) {
         self.host.record_beside(section, budget, &self.machine);
     }

@@ -25,20 +25,16 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod currency;
 mod reading;
 mod receiving;
-mod recovery;
 mod repair;
-mod returning;
-mod starting;
 mod storage;
-mod succession;
-mod writers;
 mod writing;
 
 use alloc::vec::Vec;
-use core::fmt;
 use core::time::Duration;
+use core::{fmt, mem};
 
 pub use reading::watch::{Change, WatchId};
 pub use reading::{Item, MapStatus};
@@ -46,24 +42,21 @@ pub use storage::Commit;
 pub use storage::format::{FORMAT, LoadError, Snapshot};
 pub use writing::{Write, WriteError, WriteId};
 
+use self::currency::{CurrencyDriver, Leaving};
 use self::reading::Reader;
 use self::reading::owners::Owners;
 use self::reading::watch::Watches;
 use self::receiving::acknowledging::{Askers, acknowledgement};
 use self::receiving::clocks::Clocks;
-use self::recovery::Recovery;
 use self::repair::serving::Serving;
 use self::repair::sources::Sources;
-use self::returning::CatchUp;
-use self::starting::FirstSync;
 use self::storage::Storage;
-use self::succession::Succession;
 use self::writing::confirming::Confirmations;
 use self::writing::leases::Leases;
 use self::writing::pacing::Pacing;
 use self::writing::polling::Polling;
 use self::writing::routing::Routing;
-use self::writing::sending::send;
+use self::writing::sending::Sending;
 use super::Service;
 use super::error::check_epoch;
 use super::machine::ServiceMachine;
@@ -72,9 +65,9 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Member, Metrics, Requirement, Stale, Warning};
+use crate::protocols::currency::Status;
 use crate::protocols::fanout::Route;
-use crate::protocols::lifecycle::synchronization;
-use crate::protocols::map::{self, Comparison, Entry, Map, Notice, Request};
+use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
 use crate::{Event, SocketPeer};
 
@@ -82,15 +75,15 @@ type Machine = Map<SocketPeer>;
 
 /// The map service: the map's protocol, and the state that the node keeps around it.
 pub(crate) struct MapService {
-    pub(super) protocol: ServiceMachine<Machine>,
-    pub(super) first_sync: FirstSync,
-    catch_up: CatchUp,
-    recovery: Recovery,
+    pub(super) protocol: ServiceMachine<Machine, Sending>,
+    pub(crate) currency: CurrencyDriver,
+    /// The status that the watches were last told of.
+    reported: Status,
     routing: Routing,
     pacing: Pacing,
     polling: Polling,
     sources: Sources,
-    succession: Succession,
+    leaving: Leaving,
     owners: Owners,
     leases: Leases,
     pub(crate) watches: Watches,
@@ -117,15 +110,18 @@ impl MapService {
         let replica = snapshot.map(|snapshot| snapshot.replica).unwrap_or_default();
         Self {
             owners: Owners::of(&replica),
-            protocol: ServiceMachine::new(Map::new(config.map(), writer, replica), send, seed),
-            first_sync: FirstSync::new(config, seed.rotate_left(4)),
-            catch_up: CatchUp::default(),
-            recovery: Recovery::default(),
+            protocol: ServiceMachine::with_outlet(
+                Map::new(config.map(), writer, replica),
+                Sending::default(),
+                seed,
+            ),
+            currency: CurrencyDriver::new(config, writer, seed.rotate_left(4)),
+            reported: Status::Unsynchronized,
             routing: Routing::new(seed.rotate_left(12)),
             pacing: Pacing::default(),
             polling: Polling::default(),
             sources: Sources::default(),
-            succession: Succession::default(),
+            leaving: Leaving::default(),
             leases: Leases::default(),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
@@ -160,16 +156,16 @@ impl MapService {
     }
 
     pub(super) fn incomplete(&self) -> Vec<Member> {
-        self.succession.incomplete.clone()
+        self.leaving.incomplete.clone()
     }
 
     /// The members for which a leaving node stays beyond the timeout of its flush.
     pub(crate) fn catching_up(&self, now: Duration) -> Vec<SocketPeer> {
-        self.succession.awaited(now)
+        self.leaving.awaited(&self.currency, now)
     }
 
     pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
-        self.succession.end_by(deadline);
+        self.leaving.end_by(deadline);
     }
 
     pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {
@@ -217,27 +213,16 @@ impl MapService {
     /// a suspected outage.
     pub(crate) fn freshness(&self, lifecycle: LifecycleView<'_>) -> Result<(), Stale> {
         lifecycle.check_contact()?;
-        if self.machine().is_full() {
-            Err(Stale::MapFull)
-        } else if !self.machine().is_synchronized() {
-            Err(Stale::MapUnsynchronized)
-        } else if self.catch_up.is_outdated(lifecycle.view) {
-            Err(Stale::MapOutdated)
-        } else if self.machine().is_lagging() {
-            Err(Stale::MapLagging)
-        } else if self.recovery.is_pending(lifecycle.view) {
-            lifecycle.check_outage().and(Err(Stale::Recovering))
-        } else {
-            lifecycle.check_outage()
+        match self.currency.status(lifecycle.view) {
+            Status::Full => Err(Stale::MapFull),
+            Status::Unsynchronized => Err(Stale::MapUnsynchronized),
+            Status::Outdated => Err(Stale::MapOutdated),
+            Status::Lagging => Err(Stale::MapLagging),
+            Status::Recovering | Status::CutOff => {
+                lifecycle.check_outage().and(Err(Stale::Recovering))
+            }
+            Status::Current => lifecycle.check_outage(),
         }
-    }
-
-    pub(crate) fn detect_outage(&mut self, lifecycle: LifecycleView<'_>) {
-        self.recovery.detect(lifecycle, self.machine().source().is_some());
-    }
-
-    pub(crate) fn on_returned(&mut self, lifecycle: LifecycleView<'_>, member: SocketPeer) {
-        self.recovery.on_returned(lifecycle, member, self.machine().source().is_some());
     }
 
     /// Passes the result of `freshness` to the watches that report it.
@@ -249,6 +234,7 @@ impl MapService {
 
     pub(crate) fn status(&self, view: &NodeView, repair_bytes: u64) -> MapStatus {
         let machine = self.machine();
+        let currency = self.currency.machine();
         let storage = self.storage.as_ref();
         let replica = machine.replica();
         let hidden = self.owners.hidden();
@@ -258,10 +244,10 @@ impl MapService {
             tombstones: replica.tombstones() as u64,
             bytes: replica.size(),
             capacity: view.config.map().capacity,
-            synchronized: machine.is_synchronized(),
-            catching_up: !machine.is_synchronized() && self.first_sync.is_behind(),
-            outdated: self.catch_up.is_outdated(view),
-            lagging: machine.is_lagging(),
+            synchronized: currency.is_synchronized(),
+            catching_up: currency.synchronization().is_behind(),
+            outdated: currency.status_after_outage(view.neighborhood()) == Status::Outdated,
+            lagging: currency.is_lagging(),
             full: machine.is_full(),
             durable: storage.is_some(),
             unstored: storage.map_or(0, |storage| storage.unstored(replica)) as u64,
@@ -334,11 +320,32 @@ impl MapService {
     }
 
     fn synchronize(&mut self, cx: &mut Cx<'_>) {
-        self.first_sync.advance(cx.lifecycle, &self.protocol.machine);
-        while let Some(request) = self.first_sync.poll_request() {
-            self.request(cx, request);
+        self.currency.synchronize(cx, &self.protocol.machine);
+        self.follow_currency(cx);
+    }
+
+    /// Passes the conclusions of the currency protocol to the map and to the watches.
+    fn follow_currency(&mut self, cx: &mut Cx<'_>) {
+        if !self.currency.take_change() {
+            return;
+        }
+        while let Some(request) = self.currency.poll_request(cx.view, &self.protocol.machine) {
+            // These requests change no entry, and begin or finish no comparison.
+            self.protocol.step(cx, Event::Request(request));
+        }
+        let status = self.currency.status(cx.view);
+        if mem::replace(&mut self.reported, status) != status {
             self.update_freshness(cx.lifecycle);
         }
+    }
+
+    fn on_period(&mut self, cx: &mut Cx<'_>) {
+        self.leaving.writers.on_period();
+        self.protocol.outlet.shedding.on_period(cx, &self.pacing);
+        self.currency.report_lacks(cx, &self.protocol.machine);
+        self.follow_currency(cx);
+        let request = self.sources.on_period(cx, &self.protocol.machine, self.currency.machine());
+        request.into_iter().for_each(|request| self.request(cx, request));
     }
 
     fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
@@ -361,8 +368,11 @@ impl MapService {
 
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let was_full = self.machine().is_full();
-        let was_lagging = self.machine().is_lagging();
-        let sender = if let Event::Message { from, .. } = event { Some(from) } else { None };
+        let (sender, digest) = match event {
+            Event::Message { from, message: Message::Digest(digest) } => (Some(from), Some(digest)),
+            Event::Message { from, .. } => (Some(from), None),
+            _ => (None, None),
+        };
         self.protocol.step(cx, event);
         let mut has_compared = false;
         while let Some(notice) = self.protocol.host.poll_notice() {
@@ -372,14 +382,17 @@ impl MapService {
                         let before = old.as_ref().map_or(0, Entry::stamp);
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
-                        self.succession.writers.on_entry(cx.view, entry);
+                        self.leaving.writers.on_entry(cx.view, entry);
                     } else if let Some(own) = &new {
                         self.polling.on_write(cx.view, own.size());
                     }
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
                 }
                 Notice::Compared { with, result } => {
-                    self.on_compared(cx.lifecycle, with, result);
+                    if let (Comparison::Equal, Some(digest)) = (result, digest) {
+                        self.currency.on_equal(cx, with, digest);
+                    }
+                    self.on_compared(cx, result);
                     has_compared = true;
                 }
                 // This cannot happen, since each write is checked beforehand.
@@ -390,7 +403,9 @@ impl MapService {
         if self.machine().is_full() && !was_full {
             cx.events.warn(Warning::MapFull);
         }
-        if has_compared || self.machine().is_lagging() != was_lagging {
+        self.currency.after_step(cx, &self.protocol.machine);
+        self.follow_currency(cx);
+        if has_compared {
             self.update_freshness(cx.lifecycle);
         }
         self.restore_ephemeral(cx);
@@ -421,17 +436,14 @@ impl MapService {
         }
     }
 
-    fn on_compared(&mut self, lifecycle: LifecycleView<'_>, peer: SocketPeer, result: Comparison) {
-        let view = lifecycle.view;
+    fn on_compared(&mut self, cx: &mut Cx<'_>, result: Comparison) {
         if result == Comparison::Incomplete {
             self.incomplete_repairs += 1;
         } else {
             self.repairs += u64::from(result == Comparison::Repaired);
-            self.compared = Some(view.now);
-            self.catch_up.on_agreed(peer);
-            self.recovery.on_agreed(lifecycle, peer);
-            self.first_sync.request(view, synchronization::Request::Agreed(peer));
+            self.compared = Some(cx.now);
         }
+        self.currency.on_compared(cx, &self.protocol.machine, result);
     }
 }
 
@@ -439,11 +451,10 @@ impl Service for MapService {
     fn deadline(&self, view: &NodeView) -> Option<Duration> {
         let deadlines = [
             self.protocol.host.deadline(),
-            self.first_sync.deadline(),
+            self.currency.deadline(),
             self.leases.deadline(),
             self.polling.deadline(),
             self.serving.deadline(),
-            self.succession.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(view.now),
             self.storage.as_ref().and_then(|storage| storage.deadline(view.now)),
@@ -462,9 +473,7 @@ impl Service for MapService {
             let is_period = timer == Event::Timer(map::Timer::Period);
             self.step(cx, timer);
             if is_period {
-                self.succession.writers.on_period();
-                let requests = self.sources.on_period(cx, &self.protocol.machine);
-                requests.into_iter().flatten().for_each(|request| self.request(cx, request));
+                self.on_period(cx);
             }
         }
         if let Some(members) = self.polling.on_timeout(cx, self.protocol.machine.next_dot())
@@ -472,7 +481,7 @@ impl Service for MapService {
         {
             self.set_route(cx, route);
         }
-        self.succession.on_timeout(cx, &self.protocol.machine);
+        self.currency.on_timeout(cx, &self.protocol.machine);
         while let Some((from, query)) = self.serving.pop_due(cx) {
             self.serve(cx, from, query);
         }
@@ -493,7 +502,7 @@ impl Service for MapService {
         self.confirmations.on_member(cx.view, id);
         self.routing.invalidate();
         self.polling.on_member(cx.view, id, self.writes());
-        self.succession.on_member(cx.view, id);
+        self.currency.on_member(cx, id);
         let mut has_hidden = false;
         for (key, is_live) in self.owners.update(cx.view, id) {
             self.changes += 1;
@@ -501,7 +510,7 @@ impl Service for MapService {
             has_hidden |= !is_live;
         }
         if cx.view.get(id).is_some_and(|it| it.cause.is_some()) {
-            self.detect_outage(cx.lifecycle);
+            self.currency.detect_outage(cx.lifecycle);
         }
         // Watches see the hidden entries as deletes. The owner may only seem to have failed because
         // this node is cut off. In that case, the watches must report the replica as stale before
@@ -509,6 +518,7 @@ impl Service for MapService {
         if has_hidden && !self.watches.is_stale() {
             self.update_freshness(cx.lifecycle);
         }
+        self.follow_currency(cx);
         self.storage.iter_mut().for_each(Storage::note_members);
     }
 
@@ -534,18 +544,7 @@ impl Service for MapService {
         self.restore_ephemeral(cx);
         self.clocks.review(cx);
         self.pacing.warn_of_slow_replicas(cx);
-        let returned = self.recovery.review(cx.lifecycle, self.machine().source().is_some());
-        if self.machine().is_synchronized()
-            && let Some(source) = self.catch_up.review(cx.lifecycle).or(returned)
-        {
-            // A replica is *blank* if it has never seen a write. If this replica and the replica of
-            // `source` are both blank, `source` ignores an ordinary digest. This node would then
-            // count as outdated for ever, so send a special digest that forces a reply.
-            match self.machine().blank_digest() {
-                Some(digest) => send(cx, &[source], digest),
-                None => self.request(cx, Request::Compare(source)),
-            }
-        }
+        self.currency.review_outage(cx.lifecycle);
         self.synchronize(cx);
         self.update_freshness(cx.lifecycle);
     }
@@ -553,15 +552,19 @@ impl Service for MapService {
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.confirmations.flush(cx, self.writes());
         self.polling.flush(cx.now, self.writes());
-        self.succession.begin(cx.view, &self.protocol.machine);
+        let is_polling = self.polling.deadline().is_some();
+        self.leaving.begin(cx, &mut self.currency, &self.protocol.machine, is_polling);
     }
 
     /// A leaving node may hold the only copy of a write. So it waits until its own writes are
-    /// confirmed, until no other node is copying from it, and until its [`succession`] is settled.
+    /// confirmed, until no other node is copying from it, and until another replica is complete.
     fn is_flushed(&self, lifecycle: LifecycleView<'_>) -> bool {
         let is_unsent = self.has_written() && lifecycle.is_unjoined();
         let is_serving = !self.serving.is_idle(lifecycle.view.now);
-        self.confirmations.is_empty() && !is_unsent && !is_serving && self.succession.is_settled()
+        self.confirmations.is_empty()
+            && !is_unsent
+            && !is_serving
+            && self.currency.machine().may_leave()
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
@@ -569,6 +572,6 @@ impl Service for MapService {
         if after_flush {
             self.polling.close(cx, self.protocol.machine.next_dot());
         }
-        self.succession.close(cx, after_flush);
+        self.leaving.close(cx, &mut self.currency, after_flush);
     }
 }

@@ -63,6 +63,9 @@ pub enum Message<P: Peer> {
         /// Whether the sender is a relay rather than the writer.
         is_relayed: bool,
     },
+    /// Asks for a digest in any case. Releases before 0.1.6 cannot read it.
+    #[doc(hidden)]
+    Compare,
 }
 
 /// A summary of a replica. Its size does not depend on the number of keys.
@@ -83,6 +86,16 @@ impl Digest {
     #[must_use]
     pub fn is_synchronized(&self) -> bool {
         self.is_synchronized
+    }
+
+    /// The number of writes that the sender has seen, if the digest tells.
+    pub(crate) fn seen(&self) -> Option<u64> {
+        Some(self.seen).filter(|seen| *seen < u64::MAX)
+    }
+
+    /// Whether the digest is a reply that asks its receiver to pull.
+    pub(super) fn is_summons(&self) -> bool {
+        self.is_reply && self.seen().is_none()
     }
 }
 
@@ -205,6 +218,7 @@ impl<P: Peer> Wire for Message<P> {
                 route.encode(frame, Writer::value);
                 frame.value(is_relayed);
             }
+            Self::Compare => frame.byte(5),
         }
     }
 
@@ -240,6 +254,7 @@ impl<P: Peer> Wire for Message<P> {
                 route: Route::decode(frame, Reader::value)?,
                 is_relayed: frame.value()?,
             },
+            5 => Self::Compare,
             tag => return Err(Malformed::UnknownKind { tag }),
         })
     }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::map::entry::{Dot, Entry};
 use crate::protocols::map::message::{
-    Answer, Digest, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
+    Answer, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
 };
 use crate::protocols::map::pipeline::Pipeline;
 use crate::protocols::map::seen::Interval;
@@ -294,8 +294,7 @@ impl<P: Peer> Map<P> {
             Comparison::Incomplete
         };
         if pass.is_peer_stale {
-            let digest = Digest { seen: u64::MAX, ..self.digest(true) };
-            context.send(Message::Digest(digest), &[pass.peer]);
+            context.send(Message::Digest(self.summons()), &[pass.peer]);
         }
         context.notify(Notice::Compared { with: pass.peer, result });
     }
@@ -303,6 +302,13 @@ impl<P: Peer> Map<P> {
     /// Whether a pass with a complete replica is in progress.
     pub(crate) fn has_complete_source(&self) -> bool {
         self.pass.as_ref().is_some_and(|pass| pass.is_peer_synchronized)
+    }
+
+    /// The intervals of dots that the peer of the pass had seen, and that this replica has not seen yet.
+    /// `None` if no pass has staged all of them.
+    pub(crate) fn unseen(&self) -> Option<impl Iterator<Item = &Interval>> {
+        let pass = self.pass.as_ref().filter(|pass| pass.pipeline.table == Table::Entries)?;
+        Some(pass.staged.iter().filter(|it| !self.replica.seen().covers(it)))
     }
 
     /// The most queries that the pass with this peer keeps in flight, if there is such a pass.

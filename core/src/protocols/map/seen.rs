@@ -40,8 +40,13 @@ impl Interval {
         bytes
     }
 
-    fn first(&self) -> Dot {
+    pub(crate) fn first(&self) -> Dot {
         Dot::read(&self.first)
+    }
+
+    /// The counter after the last dot.
+    pub(crate) fn end(&self) -> u64 {
+        self.next
     }
 
     fn len(&self) -> u64 {
@@ -114,13 +119,13 @@ impl Seen {
     }
 
     /// The number of dots, modulo 2⁶⁴.
-    pub(super) fn dots(&self) -> u64 {
+    pub(crate) fn dots(&self) -> u64 {
         self.dots
     }
 
     /// Finds the last interval of the dot's writer that begins at or before `dot`. Returns its
     /// exclusive end, or 0 if there is no such interval.
-    fn next(&self, dot: Dot) -> u64 {
+    pub(crate) fn next(&self, dot: Dot) -> u64 {
         let interval = self.intervals.at_or_before(&dot.to_bytes());
         interval.filter(|it| it.first().writer == dot.writer).map_or(0, |it| it.next)
     }

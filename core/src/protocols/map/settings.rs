@@ -10,8 +10,8 @@ use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::fanout::{FANOUT, Route};
+use crate::protocols::map::completeness::Mark;
 use crate::protocols::map::entry::{Entry, InvalidEntry, Write};
-use crate::protocols::map::lagging::Watermark;
 use crate::{Peer, Ticks};
 
 /// The settings of [`Map`](super::Map). They may differ between nodes.
@@ -143,9 +143,9 @@ pub enum Request<P: Peer> {
     /// Deletes a key's value if this node wrote it since it last started. Unlike a delete, this
     /// never overrides a newer write by another node.
     Retract(String),
-    /// This member has announced which of its writes should have arrived.
+    /// Says whether the replica may lack writes, and why.
     #[doc(hidden)]
-    Expect(P, Watermark),
+    Mark(Option<Mark>),
     /// Data is still arriving from the peer of the pass, so the pass should not time out.
     #[doc(hidden)]
     Progress,
@@ -156,6 +156,13 @@ pub enum Request<P: Peer> {
     /// Gives up any pass in progress, and begins a pass with this peer.
     #[doc(hidden)]
     Switch(P),
+    /// Like `Compare`, but the peer answers even if it is busy, and this replica then pulls even if it
+    /// has seen more writes. The peer must run 0.1.6 or later.
+    #[doc(hidden)]
+    Insist(P),
+    /// Drops the pass in progress without a notice.
+    #[doc(hidden)]
+    Abandon,
 }
 
 /// What the map reports to the application.

@@ -53,13 +53,15 @@ pub(crate) enum Class {
     Plain,
     /// Limited like `Plain`, but counted as anti-entropy traffic.
     Repair,
-    /// The frame's producer is slowed down while the path is backlogged.
+    /// The frame holds writes to the map. Their writer is slowed down while the path is backlogged.
     Paced,
     /// The frame's producer has a send window of its own.
     Windowed,
     /// A query with a long payload. Such frames have a queue limit of their own, so they neither
     /// displace other frames nor are displaced by them.
     Request,
+    /// Limited like `Plain`. The frame holds another node's writes to the map.
+    Relayed,
 }
 
 impl Bulk {
@@ -281,6 +283,20 @@ impl Outgoing {
     /// Drops all frames, and returns their number.
     pub fn clear(&mut self) -> usize {
         mem::replace(self, Self { position: self.position, ..Self::default() }).frames.len()
+    }
+
+    /// Drops the writes to the map of which nothing has been sent, and returns the number of their frames.
+    pub(crate) fn drop_writes(&mut self) -> usize {
+        let first = self.ahead.max(usize::from(self.offset > 0));
+        let waiting = self.frames.split_off(first);
+        let is_write = |frame: &Bulk| matches!(frame.class, Class::Paced | Class::Relayed);
+        let (writes, others): (Vec<_>, Vec<_>) = waiting.into_iter().partition(is_write);
+        self.frames.extend(others);
+        for frame in &writes {
+            self.bytes -= frame.len();
+            self.paced -= frame.paced_len();
+        }
+        writes.len()
     }
 
     /// Appends fragments to a chunk, up to `limit` bytes. It fills the chunk exactly where

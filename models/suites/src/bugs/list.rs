@@ -7,6 +7,7 @@ mod adoption;
 mod ages;
 mod averaging;
 mod broadcast_stack;
+mod currency;
 mod cyclon;
 mod departure;
 mod gauges;
@@ -70,6 +71,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     membership::BUGS,
     key_rotation::BUGS,
     map::BUGS,
+    currency::BUGS,
     topics::BUGS,
     queries::BUGS,
     gauges::BUGS,

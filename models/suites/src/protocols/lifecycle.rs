@@ -27,7 +27,6 @@ mod host;
 mod list;
 mod process;
 mod properties;
-mod synchronization;
 mod virtual_seeds;
 
 use rumormill_core::unstable::lifecycle::{Role, Trust};
@@ -60,7 +59,6 @@ pub(super) fn suites() -> Vec<Suite> {
         resuming(),
         naming(),
         leaving(),
-        synchronization::suites(),
         history::suites(),
     ]
     .into_iter()

@@ -12,7 +12,7 @@ mod host;
 mod properties;
 
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::map::unstable::Watermark;
+use rumormill_core::protocols::map::unstable::Mark;
 use rumormill_core::protocols::map::{Request, Settings, Spread, Write};
 use rumormill_core::unstable::fanout::{Route, Zone};
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
@@ -25,7 +25,7 @@ use crate::bugs;
 use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
 use properties::{
-    At, CAUGHT_UP, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
+    At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
 };
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
@@ -76,8 +76,9 @@ pub(super) fn suites() -> Vec<Suite> {
         "the map: a write travels down a chain of three nodes; any of them crashes; in rounds";
     let lagging_about = "the map: a node starts beside a complete replica, and one that its writer \
                          has left behind; up to two passes";
-    let orphaned_about = "the map: one of two replicas lags behind a writer that has gone, and no \
-                          replica has that writer's last write; one message is lost";
+    let insisting_about =
+        "the map: a replica insists on a comparison with one that has seen fewer writes";
+    let abandoned_about = "the map: a replica abandons a pass at any time";
     let (mail, rumor) = (Spread::Mail { fanout: 1 }, Spread::Rumor { fanout: 1 });
     vec![
         Suite::new("map-conflict-2", conflict_about, conflict::<Machine>).with_bugs(
@@ -149,8 +150,9 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("map-broken-route-3", broken_about, broken_route),
         Suite::new("map-lagging-3", lagging_about, lagging::<Machine>)
             .with_bugs(lagging::<Seeded>, &[("vouches_while_lagging", COMPLETE)]),
-        Suite::new("map-orphaned-2", orphaned_about, orphaned::<Machine>)
-            .with_bugs(orphaned::<Seeded>, &[("waits_for_lost_writes", CAUGHT_UP)]),
+        Suite::new("map-insisting-2", insisting_about, insisting::<Machine>)
+            .with_bugs(insisting::<Seeded>, &[("answers_with_an_ordinary_digest", COMPARED)]),
+        Suite::new("map-abandoned-2", abandoned_about, abandoned),
         Suite::new("map-rumor-3", spread_about("rumour mongering"), move || spreading(rumor)),
     ]
 }
@@ -399,35 +401,36 @@ fn spreading(spread: Spread) -> Case<Host<Machine>, ()> {
     case
 }
 
-/// The nodes 0 and 1 are synchronised, but only node 0 has the first write of the writer 0xb. Node 1
-/// has learned from `writer` that `due` of these writes should have arrived.
-fn left_behind<X: Protocol<ModelPeer>>(
-    nodes: usize,
-    writer: ModelPeer,
-    due: u64,
-    claims: &[&str],
-) -> Case<Host<X>, ()> {
-    let mut disks = vec![origin(); nodes];
-    disks[0] = origin().written(0xb, &[put("b")]);
-    let mut case = case(&disks, &settings(), claims);
-    let watermark = Watermark { writer: 0xb, due, written: due };
+/// The nodes 0 and 1 are synchronised, but only node 0 has the write of the writer 0xb. Node 1 is marked.
+fn lagging<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let disks = [origin().written(0xb, &[put("b")]), origin(), origin()];
+    let mut case = case(&disks, &settings(), &[COMPLETE]);
     case.setting.first_requests = vec![
         (ModelPeer(0), Request::Synchronized),
         (ModelPeer(1), Request::Synchronized),
-        (ModelPeer(1), Request::Expect(writer, watermark)),
+        (ModelPeer(1), Request::Mark(Some(Mark::Lagging))),
     ];
-    case
-}
-
-fn lagging<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
-    let mut case = left_behind(3, ModelPeer(0), 1, &[COMPLETE]);
     stop_after(2, &mut case);
     case
 }
 
-fn orphaned<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
-    let mut case = left_behind(2, ModelPeer(2), 2, &[COMPLETE, CAUGHT_UP]);
-    case.setting.requests = vec![(ModelPeer(1), Request::Progress)];
-    case.setting.faults.loss = Fault::AtMost(1);
+/// Only an explicit comparison makes node 0 pull, since it has seen more writes than node 1.
+fn insisting<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let disks = [origin().written(0xb, &[put("b"), put("b")]), origin().written(0xc, &[put("c")])];
+    let mut case = case(&disks, &settings(), &[KEPT, COMPARED]);
+    case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
+    case.setting.first_requests = vec![
+        (ModelPeer(0), Request::Synchronized),
+        (ModelPeer(0), Request::Mark(Some(Mark::Lagging))),
+        (ModelPeer(0), Request::Insist(ModelPeer(1))),
+    ];
+    case
+}
+
+fn abandoned() -> Case<Host<Machine>, ()> {
+    let mut case = insisting();
+    case.properties.retain(|property| property.name == KEPT);
+    case.setting.requests =
+        vec![(ModelPeer(0), Request::Progress), (ModelPeer(0), Request::Abandon)];
     case
 }

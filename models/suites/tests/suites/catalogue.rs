@@ -165,15 +165,16 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The state machines that a node runs outside its main protocol stack. Each entry names the file
 /// that defines a machine's requests, and the suite files that must make those requests.
-const HOSTED: [(&str, &[&str]); 14] = [
+const HOSTED: [(&str, &[&str]); 15] = [
     ("ages.rs", &["ages.rs"]),
+    ("currency/interface.rs", &["currency.rs", "currency/host.rs"]),
+    ("currency/synchronization.rs", &["currency/synchronization.rs"]),
     ("departure.rs", &["departure.rs"]),
     ("gauges/settings.rs", &["gauges.rs"]),
     ("handover/interface.rs", &["handover/host.rs"]),
     ("key_rotation/messages.rs", &["key_rotation.rs"]),
     ("lifecycle/history.rs", &["lifecycle/history.rs"]),
     ("lifecycle/interface.rs", &["lifecycle/host.rs", "lifecycle/list.rs"]),
-    ("lifecycle/synchronization.rs", &["lifecycle/synchronization.rs"]),
     ("map/settings.rs", &["map.rs", "map/host.rs"]),
     ("negotiation.rs", &["negotiation.rs"]),
     ("queries/settings.rs", &["queries.rs"]),

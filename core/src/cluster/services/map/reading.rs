@@ -85,7 +85,8 @@ pub struct MapStatus {
     /// Whether the replica may have missed writes during a partition or a pause. This stays true
     /// until the node has synchronised with one of the members that were unreachable.
     pub outdated: bool,
-    /// Whether a writer has left the replica behind, and the replica has not caught up yet.
+    /// Whether the replica has known for some seconds that it lacks writes, for example because a writer
+    /// has left it behind.
     #[serde(default)]
     pub lagging: bool,
     /// Whether entries are missing from the replica because it reached its capacity.

@@ -4,17 +4,13 @@
 pub(super) mod acknowledging;
 pub(super) mod clocks;
 
-use core::time::Duration;
-
 use self::acknowledging::acknowledgement;
 use self::clocks::NO_WRITER;
 use super::MapService;
 use crate::cluster::context::Cx;
-use crate::protocols::map::unstable::Watermark;
+use crate::protocols::currency::{self, Report, Watermark};
 use crate::protocols::map::{Message, Request};
-use crate::transport::frame::{
-    Extension, Frame, MapReport, Receipt, ReplicaState, WritesAck, WritesAsk,
-};
+use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 use crate::{Event, SocketPeer};
 
 impl MapService {
@@ -24,13 +20,10 @@ impl MapService {
         from: SocketPeer,
         message: Message<SocketPeer>,
     ) {
-        let is_left_behind = self.machine().is_synchronized() && self.machine().is_lagging();
-        if is_left_behind && !self.sources.admit(cx.view, from, &message) {
-            return;
-        }
         match message {
             _ if cx.view.config.client => {}
             Message::Digest(digest) => self.on_digest(cx, from, digest),
+            Message::Compare => self.on_compare(cx, from),
             Message::Query(query) => {
                 if let Some(query) = self.serving.admit(cx, from, query) {
                     self.serve(cx, from, query);
@@ -43,7 +36,7 @@ impl MapService {
         }
     }
 
-    /// Handles a writer's [poll](super::writing::polling), or a leaving node's [survey](super::succession).
+    /// Handles a writer's [poll](super::writing::polling), or a leaving node's survey.
     pub(crate) fn on_poll(
         &mut self,
         cx: &mut Cx<'_>,
@@ -54,43 +47,39 @@ impl MapService {
         if !cx.view.serves(from) {
             return;
         }
-        self.request(cx, Request::Expect(from, watermark));
+        if !is_survey {
+            self.leaving.on_busy_writer(cx.now);
+        }
+        self.currency.on_poll(cx, &self.protocol.machine, from, watermark, is_survey);
+        self.follow_currency(cx);
         let repair = self.sources.on_poll(cx.view, &self.protocol.machine, from, watermark);
         if let Some(request) = repair {
             self.request(cx, request);
         }
-        if !is_survey {
-            self.succession.on_busy_writer(cx.now);
-        }
-        let is_returning = self.catch_up.is_outdated(cx.view) || self.recovery.is_pending(cx.view);
-        let replica = if self.machine().is_full() || cx.lifecycle.is_leaving() {
-            ReplicaState::Unavailable
-        } else if self.machine().is_complete() && !is_returning {
-            ReplicaState::Complete
-        } else {
-            ReplicaState::CatchingUp
-        };
-        let have = self.machine().replica().seen().prefix(watermark.writer);
-        let report = MapReport { writer: watermark.writer, have, replica };
-        cx.send(&[from], Frame::Extension(Extension::MapReport { report, is_survey }));
     }
 
     pub(crate) fn on_report(
         &mut self,
-        now: Duration,
+        cx: &mut Cx<'_>,
         from: SocketPeer,
-        report: MapReport,
+        report: Report,
         is_survey: bool,
     ) {
-        if report.writer != self.machine().next_dot().writer {
-            return self.succession.on_progress(from, report.writer, report.have);
+        if report.writer == self.machine().next_dot().writer {
+            self.polling.on_report(from, report.have, report.replica);
         }
-        self.polling.on_report(from, report.have, report.replica);
         if is_survey {
-            let may_be_skipped = report.have < self.writes() && self.polling.deadline().is_some();
-            self.succession.on_report(from, report.replica, may_be_skipped);
+            self.currency.on_message(cx, from, currency::Message::Report { report, is_survey });
         } else {
-            self.succession.on_busy_writer(now);
+            self.leaving.on_busy_writer(cx.now);
+        }
+    }
+
+    pub(crate) fn on_skipped(&mut self, cx: &mut Cx<'_>, from: SocketPeer, is_direct: bool) {
+        if cx.view.serves(from) {
+            self.sources.on_skipped(is_direct);
+            self.currency.on_message(cx, from, currency::Message::Skipped);
+            self.follow_currency(cx);
         }
     }
 

@@ -6,30 +6,41 @@ pub(super) mod sources;
 use super::MapService;
 use super::writing::pacing::answers_polls;
 use crate::cluster::context::Cx;
-use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::{self, Message, Request};
 use crate::{Event, SocketPeer};
 
 impl MapService {
     pub(super) fn on_digest(&mut self, cx: &mut Cx<'_>, from: SocketPeer, digest: map::Digest) {
         cx.transport.paths.open(cx.now, from);
-        if digest.is_synchronized() {
-            self.first_sync.request(cx.view, synchronization::Request::Digest);
-            if !self.machine().is_synchronized() && self.first_sync.avoids(cx.lifecycle, from) {
-                return;
-            }
+        self.currency.on_digest(cx, &self.protocol.machine, from, digest);
+        self.follow_currency(cx);
+        let is_avoided = digest.is_synchronized() && self.currency.avoids(cx.lifecycle, from);
+        if !is_avoided && self.sources.may_handle(cx.view, self.currency.machine(), from) {
+            self.step(cx, Event::Message { from, message: Message::Digest(digest) });
         }
-        self.step(cx, Event::Message { from, message: Message::Digest(digest) });
+    }
+
+    /// Answers an explicit comparison. The answer says whether the replica is complete, so an outage must
+    /// be noticed first.
+    pub(super) fn on_compare(&mut self, cx: &mut Cx<'_>, from: SocketPeer) {
+        cx.transport.paths.open(cx.now, from);
+        self.currency.detect_outage(cx.lifecycle);
+        self.follow_currency(cx);
+        self.step(cx, Event::Message { from, message: Message::Compare });
     }
 
     pub(super) fn serve(&mut self, cx: &mut Cx<'_>, from: SocketPeer, query: map::Query) {
-        self.succession.on_fetch(cx.now);
+        self.currency.on_fetch(cx);
         if cx.transport.paths.has_capacity_for_reply(from) {
             self.step(cx, Event::Message { from, message: Message::Query(query) });
         }
     }
 
     pub(super) fn on_answer(&mut self, cx: &mut Cx<'_>, from: SocketPeer, answer: map::Answer) {
+        self.sources.on_answer();
+        if !self.sources.may_handle(cx.view, self.currency.machine(), from) {
+            return;
+        }
         if answer.is_cut_short() {
             self.adapt_window(cx, from);
         }

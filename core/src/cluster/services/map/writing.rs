@@ -6,6 +6,7 @@ pub(super) mod pacing;
 pub(super) mod polling;
 pub(super) mod routing;
 pub(super) mod sending;
+mod shedding;
 
 use alloc::string::String;
 use core::time::Duration;

@@ -14,7 +14,6 @@ const LEAVING: &str = "protocols/lifecycle/leaving.rs";
 const NAMESAKES: &str = "protocols/lifecycle/namesakes.rs";
 const REMEMBERED: &str = "protocols/lifecycle/remembered.rs";
 const REUSE: &str = "protocols/lifecycle/reuse.rs";
-const SYNCHRONIZATION: &str = "protocols/lifecycle/synchronization.rs";
 const SEEDS: &str = "protocols/lifecycle/seeds.rs";
 
 pub(super) const BUGS: &[Bug] = &[
@@ -248,48 +247,6 @@ pub(super) const BUGS: &[Bug] = &[
         file: LEAVING,
         right: "flushing.has_timed_out && !work.is_draining || flushing.has_asked",
         wrong: "flushing.has_asked",
-    },
-    Bug {
-        name: "trusts_the_first_agreement",
-        thought: "any neighbour has all entries",
-        file: SYNCHRONIZATION,
-        right: "if others.is_empty() && replica",
-        wrong: "if !self.agreeing.is_empty() && replica",
-    },
-    Bug {
-        name: "stalls_during_a_pull",
-        thought: "a pull takes less than the stall timeout",
-        file: SYNCHRONIZATION,
-        right: "is_first || is_pulling || replica.is_full",
-        wrong: "is_first || replica.is_full",
-    },
-    Bug {
-        name: "synchronizes_alone",
-        thought: "a node without neighbours is the whole cluster",
-        file: SYNCHRONIZATION,
-        right: "others.is_empty() && replica.sees_the_cluster ||",
-        wrong: "others.is_empty() ||",
-    },
-    Bug {
-        name: "waits_for_every_neighbor",
-        thought: "every neighbour has a map",
-        file: SYNCHRONIZATION,
-        right: " || !self.armed.contains(&Timer::Quiet)",
-        wrong: "",
-    },
-    Bug {
-        name: "asks_only_its_zone",
-        thought: "a neighbour in the same zone will answer",
-        file: SYNCHRONIZATION,
-        right: "self.prefers_zone() && others",
-        wrong: "others",
-    },
-    Bug {
-        name: "stalls_despite_digests",
-        thought: "a synchronised neighbour serves a pull at once",
-        file: SYNCHRONIZATION,
-        right: "self.arm(context, Timer::Quiet);\n                self.arm(context, Timer::Behind);",
-        wrong: "self.arm(context, Timer::Behind);",
     },
     Bug {
         name: "founds_before_its_seeds_are_resolved",

@@ -6,7 +6,7 @@
 use super::Bug;
 
 const FANOUT: &str = "protocols/fanout.rs";
-const LAGGING: &str = "protocols/map/lagging.rs";
+const COMPLETENESS: &str = "protocols/map/completeness.rs";
 const MAP: &str = "protocols/map.rs";
 const PASS: &str = "protocols/map/pass.rs";
 const REPLICA: &str = "protocols/map/replica.rs";
@@ -206,15 +206,15 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "vouches_while_lagging",
         thought: "a replica that was synchronised once has the whole map",
-        file: LAGGING,
-        right: " && !self.is_lagging()",
+        file: COMPLETENESS,
+        right: " && self.mark().is_none()",
         wrong: "",
     },
     Bug {
-        name: "waits_for_lost_writes",
-        thought: "some replica has every write that is due",
-        file: LAGGING,
-        right: "self.end_lags(|lag| lag.is_orphaned);",
-        wrong: "",
+        name: "answers_with_an_ordinary_digest",
+        thought: "a replica that has seen more writes lacks none",
+        file: MAP,
+        right: "Message::Compare => context.send(Message::Digest(self.summons())",
+        wrong: "Message::Compare => context.send(Message::Digest(self.digest(true))",
     },
 ];

@@ -17,7 +17,7 @@ pub(super) const GONE: &str = "a version that a node knows to be deleted or repl
 pub(super) const CONVERGED: &str = "the replicas of the running nodes are equal";
 pub(super) const PURGED: &str = "no running node holds a tombstone";
 pub(super) const COMPLETE: &str = "a synchronised replica that does not lag has every due write";
-pub(super) const CAUGHT_UP: &str = "no replica lags";
+pub(super) const COMPARED: &str = "a node that insists on a comparison finishes a pass";
 pub(super) const SHARED: &str = "the writes of a full replica reach one that has capacity";
 
 pub(super) type At<'a, X> = Snapshot<'a, Host<X>, ()>;
@@ -39,8 +39,8 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
             let mut complete = summaries(at).filter(|it| it.is_synchronized && !it.is_lagging);
             complete.all(|it| writes(at).all(|write| it.replica.seen().contains(write.dot)))
         }),
-        Property::new(CAUGHT_UP, PropertyKind::AgainIfFair, |at| {
-            summaries(at).all(|it| !it.is_lagging)
+        Property::new(COMPARED, PropertyKind::Surely, |at: &At<'_, X>| {
+            at.locals().next().is_some_and(|local| local.node.protocol.passes > 0)
         }),
         Property::new(SHARED, PropertyKind::AlmostSurely, |at| {
             summaries(at).any(|it| writes(at).all(|write| it.replica.seen().contains(write.dot)))

@@ -1,11 +1,9 @@
-//! Adapts anti-entropy while this node's replica lags behind a writer.
+//! Chooses the source from which a replica fetches while it is behind.
 //!
-//! - A lagging node is often on a slow link. Its pass does not time out while data arrives, because
-//!   a new pass would fetch the same entries again.
-//! - A whole zone may lag behind a slow link. Its members begin to fetch from other zones one after
-//!   the other, so that most of them can copy from a neighbour instead.
-//! - The missing writes may be lost together with their writer. The node stops waiting for such
-//!   writes if it reaches its cluster, but finds no complete replica.
+//! - Such a node is often on a slow link. Its pass does not time out while data arrives, because a new
+//!   pass would fetch the same entries again.
+//! - A writer may leave a whole zone behind. The members of that zone begin to fetch from other zones one
+//!   after the other, so that most of them can copy from a neighbour instead.
 //!
 //! The cause of a lag may also be a degraded relay, which must not hold up the repair, too. A *gap*
 //! suggests so: the writer's new writes arrive in time, but older ones are missing. A relay into
@@ -24,8 +22,8 @@ use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
 use crate::cluster::view::NodeView;
-use crate::protocols::map::unstable::Watermark;
-use crate::protocols::map::{Dot, Message, Request};
+use crate::protocols::currency::{Currency, Watermark};
+use crate::protocols::map::{Dot, Request};
 
 /// The number of the map's periods for which an answer may be on its way. A value of the maximum
 /// size takes a minute at 140 kbit/s.
@@ -45,18 +43,12 @@ const TURN: u32 = 10;
 /// The later members keep their turns, since they can copy from the second.
 const SECOND_TURN: u32 = 4;
 
-/// The number of periods after which a complete replica would have been found. A node exchanges
-/// about two digests in each period.
-const SEARCH: u32 = 10;
-
 /// Durations are in periods of the map. All fields restart when the lag ends.
 #[derive(Default)]
 pub(crate) struct Sources {
     duration: u32,
     /// How long the pass has waited for its next answer.
     unanswered: u32,
-    /// How long the node has not heard of a complete replica.
-    searched: u32,
     /// How often the node has turned to a member of its zone.
     asked: u32,
     /// How often the node has switched its source.
@@ -65,36 +57,33 @@ pub(crate) struct Sources {
     late_source: Option<SocketPeer>,
     /// The source that the latest switch has chosen.
     substitute: Option<SocketPeer>,
+    /// Whether a writer has found its direct path to this node too slow. Any source would then be late.
+    is_own_link_slow: bool,
 }
 
 impl Sources {
-    /// Counts a period of the map, and returns the requests for its protocol.
+    /// Counts a period of the map, and returns any request for its protocol.
     pub(crate) fn on_period(
         &mut self,
         cx: &Cx<'_>,
         map: &Machine,
-    ) -> [Option<Request<SocketPeer>>; 2] {
-        if !map.is_lagging() {
-            *self = Self::default();
-            return [None, None];
+        currency: &Currency<SocketPeer>,
+    ) -> Option<Request<SocketPeer>> {
+        if !currency.is_behind() && !currency.lacks_due_write() {
+            let is_own_link_slow = self.is_own_link_slow && currency.was_skipped();
+            *self = Self { is_own_link_slow, ..Self::default() };
+            return None;
         }
-        let is_substituting = self.substitute.is_some() && map.source() == self.substitute;
-        let has_source = map.has_complete_source() || is_substituting;
-        let is_searching = map.is_synchronized() && !has_source && cx.lifecycle.freshness().is_ok();
         self.duration += 1;
-        self.searched = if is_searching { self.searched + 1 } else { 0 };
         self.unanswered = if map.source().is_some() { self.unanswered + 1 } else { 0 };
         let recently = cx.now.saturating_sub(2 * cx.view.config.gossip_interval);
         let is_arriving = |source| {
             cx.transport.paths.is_receiving(source, recently)
-                && self.may_fetch_from(cx.view, source)
+                && self.may_handle(cx.view, currency, source)
         };
         let is_progressing =
             self.unanswered < LONGEST_ANSWER && map.source().is_some_and(is_arriving);
-        [
-            is_progressing.then_some(Request::Progress),
-            (self.searched > SEARCH).then_some(Request::Synchronized),
-        ]
+        is_progressing.then_some(Request::Progress)
     }
 
     /// Looks for a source after a poll of `writer`, and returns the request for that.
@@ -144,26 +133,30 @@ impl Sources {
     /// Whether the node has waited long enough for the `source` of its pass, or for any source.
     fn is_held_up(&self, view: &NodeView, source: Option<SocketPeer>) -> bool {
         let is_overdue = match source {
-            Some(_) => self.unanswered >= LATE << self.switches,
+            Some(_) => self.unanswered >= LATE << self.switches && !self.is_own_link_slow,
             None => self.duration >= SECOND_TURN && position_in_zone(view) == 1,
         };
         is_overdue && self.switches < SWITCHES
     }
 
-    /// Notes a message that arrives while the replica lags, and returns whether to handle it.
-    pub(crate) fn admit(
-        &mut self,
+    pub(crate) fn on_skipped(&mut self, is_direct: bool) {
+        self.is_own_link_slow |= is_direct;
+    }
+
+    pub(crate) fn on_answer(&mut self) {
+        self.unanswered = 0;
+    }
+
+    /// Whether to handle a digest or an answer. A replica that a writer has left behind ignores those of
+    /// other zones until its turn has come.
+    pub(crate) fn may_handle(
+        &self,
         view: &NodeView,
+        currency: &Currency<SocketPeer>,
         from: SocketPeer,
-        message: &Message<SocketPeer>,
     ) -> bool {
-        match message {
-            Message::Digest(digest) if digest.is_synchronized() => self.searched = 0,
-            Message::Answer(_) => self.unanswered = 0,
-            Message::Digest(_) => {}
-            _ => return true,
-        }
-        self.may_fetch_from(view, from)
+        let is_left_behind = currency.is_synchronized() && currency.lacks_due_write();
+        !is_left_behind || self.may_fetch_from(view, from)
     }
 
     fn may_fetch_from(&self, view: &NodeView, source: SocketPeer) -> bool {

@@ -66,8 +66,7 @@ impl Pacing {
         if behind.is_empty() {
             return false;
         }
-        let answering = self.children.iter().filter(|(child, _)| paths.is_answering(**child));
-        let recipients: usize = answering.map(|(_, count)| count).sum();
+        let recipients = self.recipients(cx);
         let late: usize = behind.iter().filter_map(|child| self.children.get(child)).sum();
         let members = cx.view.neighborhood().peers().len();
         let is_blocked = if is_sole_recipient(cx, behind[0]) {
@@ -82,6 +81,22 @@ impl Pacing {
             self.awaited = behind;
         }
         is_blocked
+    }
+
+    /// Whether these `slow` members and those that are behind stand for at most half of the recipients.
+    pub(crate) fn is_minority(&self, cx: &Cx<'_>, slow: impl Iterator<Item = SocketPeer>) -> bool {
+        let paths = &cx.transport.paths;
+        let late = BTreeSet::from_iter(slow.chain(paths.behind()));
+        let late: usize = late.iter().map(|member| self.children.get(member).unwrap_or(&1)).sum();
+        // A node that only relays has no children of its own.
+        let answering = cx.view.neighbors().filter(|it| paths.is_answering(*it)).count();
+        2 * late <= self.recipients(cx).max(answering)
+    }
+
+    /// The number of members for which the children that answer stand.
+    fn recipients(&self, cx: &Cx<'_>) -> usize {
+        let is_answering = |child: &SocketPeer| cx.transport.paths.is_answering(*child);
+        self.children.iter().filter(|(child, _)| is_answering(child)).map(|(_, count)| count).sum()
     }
 
     /// Names the members that keep the writer waiting. If no recipient keeps up, the writer's own

@@ -1,8 +1,8 @@
 //! A busy writer of the map polls the members once per gossip interval.
 //!
-//! The poll tells a member which writes are due, so a replica that was left behind learns so. The
-//! member's report tells the writer whether that member is fit to relay. Both are plain datagrams,
-//! which do not wait behind the writes.
+//! The poll tells a member which writes are due, so a replica that was left behind
+//! [learns so](crate::protocols::currency). The member's report tells the writer whether that member is
+//! fit to relay. Both are plain datagrams, which do not wait behind the writes.
 //!
 //! ```text
 //! every gossip interval
@@ -25,10 +25,10 @@ use super::pacing::may_skip;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
+use crate::protocols::currency::{ReplicaState, Watermark};
 use crate::protocols::fanout::{LAG_PERIODS, Progress};
 use crate::protocols::map::Dot;
-use crate::protocols::map::unstable::Watermark;
-use crate::transport::frame::{Extension, Frame, ReplicaState};
+use crate::transport::frame::{Extension, Frame};
 
 /// All members are polled after `1 / BUSY` of a batch has been written, which is 32 KiB by default.
 /// A member is skipped only when far more than that waits for it.

@@ -1,54 +1,99 @@
 //! Hands the map's messages to the transport. Writes for a member that is far behind are dropped,
-//! and left to anti-entropy.
+//! and left to anti-entropy. The member is told so, and then marks its reads sooner.
 
 use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
 
 use super::pacing::{is_sole_recipient, may_skip};
+use super::shedding::Shedding;
 use crate::SocketPeer;
+use crate::cluster::Capability;
 use crate::cluster::context::Cx;
-use crate::cluster::view::NodeView;
+use crate::cluster::services::machine::Outlet;
 use crate::protocols::map::Message;
-use crate::transport::frame::Frame;
+use crate::transport::frame::{Extension, Frame};
 use crate::transport::path::{Bulk, Class};
 
-pub(crate) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
-    let class = match message {
-        // A digest needs no retransmission, so send it as a plain datagram, which saves the
-        // acknowledgement.
-        Message::Digest(_) if to.iter().all(|it| cx.transport.paths.is_open(*it)) => {
-            return cx.send(to, Frame::Map(message));
-        }
-        Message::Digest(_) => Class::Plain,
-        // Relayed writes cause no backpressure, so that another writer cannot block this node's own
-        // writes.
-        Message::Routed { is_relayed: true, ref entries, .. } => {
-            cx.metrics.writes_relayed += entries.len() as u64;
-            Class::Plain
-        }
-        Message::Writes { .. } | Message::Routed { .. } => Class::Paced,
-        Message::Query(_) | Message::Answer(_) => Class::Repair,
-    };
-    let is_skipped = |member: &SocketPeer| {
-        cx.transport.paths.is_far_behind(*member, class)
-            && is_skippable(cx.view, *member, &message)
-            && !is_sole_recipient(cx, *member)
-    };
-    let mut recipients = Cow::from(to);
-    if to.iter().any(is_skipped) {
-        recipients.to_mut().retain(|member| !is_skipped(member));
-        let skipped = (to.len() - recipients.len()) as u64;
-        cx.transport.paths.dropped += skipped;
-        cx.metrics.mechanisms.skipped_members += skipped;
-    }
-    cx.transport.send_bulk(cx.now, &recipients, class, Bulk::new(&Frame::Map(message)));
+#[derive(Default)]
+pub(crate) struct Sending {
+    pub(crate) shedding: Shedding,
+    /// The members that were recently told of a skip, each with the time when it may be told again.
+    told: BTreeMap<SocketPeer, Duration>,
 }
 
-/// Whether the message holds writes that may skip `member`, and all that `member` would relay to.
-fn is_skippable(view: &NodeView, member: SocketPeer, message: &Message<SocketPeer>) -> bool {
-    let may_skip = |member: &SocketPeer| may_skip(view, *member);
-    match message {
-        Message::Writes { relay, .. } => may_skip(&member) && relay.iter().all(may_skip),
-        Message::Routed { route, .. } => may_skip(&member) && route.iter().all(may_skip),
-        Message::Digest(_) | Message::Query(_) | Message::Answer(_) => false,
+impl Outlet<Message<SocketPeer>> for Sending {
+    fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
+        let class = match message {
+            // A digest needs no retransmission, so send it as a plain datagram, which saves the
+            // acknowledgement.
+            Message::Digest(_) | Message::Compare
+                if to.iter().all(|it| cx.transport.paths.is_open(*it)) =>
+            {
+                return cx.send(to, Frame::Map(message));
+            }
+            Message::Digest(_) | Message::Compare => Class::Plain,
+            // Relayed writes cause no backpressure, so that another writer cannot block this node's own
+            // writes.
+            Message::Routed { is_relayed: true, ref entries, .. } => {
+                cx.metrics.writes_relayed += entries.len() as u64;
+                Class::Relayed
+            }
+            Message::Writes { .. } | Message::Routed { .. } => Class::Paced,
+            Message::Query(_) | Message::Answer(_) => Class::Repair,
+        };
+        let mut recipients = Cow::from(to);
+        for &member in to {
+            if let Some(served) = self.skipped_with(cx, member, class, &message) {
+                recipients.to_mut().retain(|it| *it != member);
+                cx.transport.paths.dropped += 1;
+                cx.metrics.mechanisms.skipped_members += 1;
+                self.tell(cx, Vec::from([member]), class == Class::Paced);
+                self.tell(cx, served, false);
+            }
+        }
+        cx.transport.send_bulk(cx.now, &recipients, class, Bulk::new(&Frame::Map(message)));
+    }
+}
+
+impl Sending {
+    /// If the message skips `member`, returns the members to which `member` would have relayed it.
+    fn skipped_with(
+        &self,
+        cx: &Cx<'_>,
+        member: SocketPeer,
+        class: Class,
+        message: &Message<SocketPeer>,
+    ) -> Option<Vec<SocketPeer>> {
+        let paths = &cx.transport.paths;
+        if !paths.is_far_behind(member, class) && !self.shedding.skips(cx, member, class) {
+            return None;
+        }
+        let served = match message {
+            Message::Writes { relay, .. } => relay.clone(),
+            Message::Routed { route, .. } => route.iter().copied().collect(),
+            Message::Digest(_) | Message::Compare | Message::Query(_) | Message::Answer(_) => {
+                return None;
+            }
+        };
+        let is_allowed = served.iter().chain([&member]).all(|it| may_skip(cx.view, *it));
+        (is_allowed && !is_sole_recipient(cx, member)).then_some(served)
+    }
+
+    /// Tells members that writes have skipped them, at most once per gossip interval.
+    fn tell(&mut self, cx: &mut Cx<'_>, mut members: Vec<SocketPeer>, is_direct: bool) {
+        self.told.retain(|_, until| cx.now < *until);
+        members.retain(|it| {
+            !self.told.contains_key(it) && cx.view.announces(*it, Capability::Currency)
+        });
+        if !members.is_empty() {
+            let until = cx.now + cx.view.config.gossip_interval;
+            self.told.extend(members.iter().map(|it| (*it, until)));
+            let frame = Frame::Extension(Extension::MapSkipped { is_direct });
+            cx.send_bulk(&members, Class::Plain, &frame, Bytes::new());
+        }
     }
 }

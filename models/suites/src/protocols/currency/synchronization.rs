@@ -15,7 +15,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::lifecycle::synchronization::{
+use rumormill_core::unstable::currency::synchronization::{
     Notice, Replica, Request, Settings, Synchronization,
 };
 use rumormill_core::{Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring};
@@ -29,7 +29,7 @@ use crate::framework::recast;
 use crate::{Suite, bugs};
 
 type Machine = Synchronization<ModelPeer>;
-type Seeded = bugs::lifecycle::Synchronization<ModelPeer>;
+type Seeded = bugs::currency::Synchronization<ModelPeer>;
 
 const COMPLETE: &str = "a replica that counts as synchronised has the entries of all replicas";
 const SYNCHRONIZED: &str =

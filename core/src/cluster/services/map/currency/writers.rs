@@ -3,7 +3,7 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
-use super::writing::polling::is_busy;
+use crate::cluster::services::map::writing::polling::is_busy;
 use crate::cluster::view::NodeView;
 use crate::protocols::map::Entry;
 
@@ -11,7 +11,7 @@ use crate::protocols::map::Entry;
 const RECENT: usize = 8;
 
 #[derive(Default)]
-pub(super) struct BusyWriters {
+pub(crate) struct BusyWriters {
     /// The bytes that have arrived from each writer in the current period of the map.
     volumes: BTreeMap<u128, u64>,
     /// The ids of the busy writers, the latest first.
@@ -19,7 +19,7 @@ pub(super) struct BusyWriters {
 }
 
 impl BusyWriters {
-    pub(super) fn on_entry(&mut self, view: &NodeView, entry: &Entry) {
+    pub(crate) fn on_entry(&mut self, view: &NodeView, entry: &Entry) {
         let writer = entry.dot().writer;
         if self.recent.front() == Some(&writer) {
             return;
@@ -33,11 +33,11 @@ impl BusyWriters {
         }
     }
 
-    pub(super) fn on_period(&mut self) {
+    pub(crate) fn on_period(&mut self) {
         self.volumes.clear();
     }
 
-    pub(super) fn ids(&self) -> impl Iterator<Item = u128> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = u128> {
         self.recent.iter().copied()
     }
 }

@@ -14,7 +14,7 @@
 //!   no synchronised neighbour is found within the timeout
 //! ```
 //!
-//! The map itself checks the first condition. The second covers a new cluster, in which no replica
+//! [`Currency`](super::Currency) checks the first condition. The second covers a new cluster, in which no replica
 //! is synchronised yet. The third ends the wait if the neighbours run no map, or if there are too
 //! many to ask them all. The last two conditions apply only if the node believes that its
 //! neighbours make up most of the cluster (`Replica::sees_the_cluster`).
@@ -25,8 +25,7 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::lifecycle::members;
-use crate::{Context, Never, Peer, Protocol, Ticks};
+use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks};
 
 /// The number of neighbours to compare with in one attempt.
 const ASKED: usize = 3;
@@ -144,6 +143,10 @@ impl<P: Peer> Synchronization<P> {
         self.armed.contains(&Timer::Zone)
     }
 
+    pub(super) fn expire(&mut self, timer: Timer) {
+        self.armed.remove(&timer);
+    }
+
     fn attempt(&mut self, context: &mut Context<'_, P, Self>, replica: Replica<P>) {
         let is_first = !mem::replace(&mut self.is_running, true);
         let others = members(context.neighborhood()).filter(|it| !self.agreeing.contains(it));
@@ -205,6 +208,11 @@ impl<P: Peer> Synchronization<P> {
     }
 }
 
+/// The neighbours that are members. The others are seeds that have not answered yet.
+pub(super) fn members<P: Peer>(view: &Neighborhood<P>) -> impl Iterator<Item = P> {
+    view.peers().iter().copied().filter(|peer| !peer.is_contact())
+}
+
 impl<P: Peer> Protocol<P> for Synchronization<P> {
     type Message = Never;
     type Timer = Timer;
@@ -216,7 +224,7 @@ impl<P: Peer> Protocol<P> for Synchronization<P> {
     }
 
     fn on_timer(&mut self, _: &mut Context<'_, P, Self>, timer: Timer) {
-        self.armed.remove(&timer);
+        self.expire(timer);
     }
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {

@@ -1,0 +1,84 @@
+//! Starts and ends the survey by which a leaving node looks for another complete replica.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::CurrencyDriver;
+use super::writers::BusyWriters;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::services::map::Machine;
+use crate::cluster::services::map::writing::pacing::answers_polls;
+use crate::cluster::{Capability, Member, Warning};
+use crate::protocols::currency::Request;
+
+/// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
+const LONGEST: Duration = Duration::from_secs(3600);
+
+#[derive(Default)]
+pub(crate) struct Leaving {
+    pub(crate) writers: BusyWriters,
+    /// When this node last learned of a busy writer, which may be the node itself.
+    busy_at: Option<Duration>,
+    /// When the node stops waiting regardless of progress.
+    deadline: Option<Duration>,
+    /// The members that were catching up when this node left with the last complete replica.
+    pub(crate) incomplete: Vec<Member>,
+}
+
+impl Leaving {
+    pub(crate) fn on_busy_writer(&mut self, now: Duration) {
+        self.busy_at = Some(now);
+    }
+
+    /// Sets the deadline, unless there is an earlier one.
+    pub(crate) fn end_by(&mut self, deadline: Duration) {
+        self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
+    }
+
+    /// Begins the survey. `is_polling` says whether this node's own writes may have skipped a member.
+    pub(crate) fn begin(
+        &mut self,
+        cx: &mut Cx<'_>,
+        currency: &mut CurrencyDriver,
+        map: &Machine,
+        is_polling: bool,
+    ) {
+        let view = cx.view;
+        // A replica of an earlier release cannot be asked, but no writer skips it either.
+        let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
+        if map.replica().is_blank() || view.list().is_none() || view.neighbors().any(is_earlier) {
+            return;
+        }
+        let members = view.neighbors().filter(|id| answers_polls(view, *id)).collect();
+        let own = is_polling.then_some(map.next_dot().writer);
+        let writers = Vec::from_iter(self.writers.ids().chain(own));
+        let follows_busy_writer = self.busy_at.is_some_and(|at| view.now < at + LONGEST);
+        currency.observe(cx, map, &writers);
+        currency.request(cx, Request::Leave { members, writers, follows_busy_writer });
+        self.end_by(view.now + LONGEST);
+    }
+
+    /// The members for which the node stays even beyond the timeout of its flush.
+    pub(crate) fn awaited(&self, currency: &CurrencyDriver, now: Duration) -> Vec<SocketPeer> {
+        let machine = currency.machine();
+        let has_given_up = machine.is_stalled() || self.deadline <= Some(now);
+        if has_given_up { Vec::new() } else { machine.dependents() }
+    }
+
+    /// Ends the survey. After a flush, warns of each member that has no complete replica to copy.
+    pub(crate) fn close(
+        &mut self,
+        cx: &mut Cx<'_>,
+        currency: &mut CurrencyDriver,
+        after_flush: bool,
+    ) {
+        if after_flush {
+            for id in currency.machine().dependents() {
+                self.incomplete.push(cx.view.describe(id));
+                cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
+            }
+        }
+        currency.request(cx, Request::Close);
+    }
+}
