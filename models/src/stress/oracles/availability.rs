@@ -1,11 +1,12 @@
-//! Checks that nodes refuse nothing without need: a quiet majority is ready, fresh, and able to confirm.
+//! Checks that nodes refuse nothing without need: a quiet majority is ready, fresh, and able to confirm,
+//! and so are its replicas of the map.
 //! Also checks that no orderly departure is taken for a crash, since it would then count against that
 //! majority.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rumormill_core::cluster::{Member, Recipients, Requirement};
+use rumormill_core::cluster::{Member, Recipients, Requirement, Stale};
 use rumormill_core::protocols::membership::Cause;
 
 use crate::stress::coverage::Counter;
@@ -81,12 +82,15 @@ impl AvailabilityOracle {
     }
 }
 
-/// Checks that a member is ready and fresh, and accepts a message for the live members.
+/// Checks that a member is ready and fresh, and accepts a message for the live members. Its map must be
+/// fresh, too, unless the map does not fit into the member.
 pub(crate) fn check(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
     let Process { name, endpoint, .. } = &cluster.processes[pid];
+    let stale_map = endpoint.map_freshness().err().filter(|why| *why != Stale::MapFull);
     let refusals = [
         endpoint.readiness().err().map(|why| format!("is not ready: {why}")),
         endpoint.freshness().err().map(|why| format!("is stale: {why}")),
+        stale_map.map(|why| format!("has a stale map: {why}")),
         endpoint
             .check_members(&Requirement::from(Recipients::live()))
             .err()

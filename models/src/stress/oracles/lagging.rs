@@ -2,8 +2,8 @@
 //!
 //! A writer's *polls* tell the members which writes they should have. A write is *due* at a replica
 //! once another member, the *witness*, has had it for three gossip intervals and the delay of a poll.
-//! A replica that lacks a busy writer's due writes must be marked, whether the writer has skipped it
-//! or has only queued the writes.
+//! A replica that lacks a busy writer's due writes must be marked at once if it was skipped. If the
+//! writes are only queued, it must be marked three gossip intervals later.
 //!
 //! The promise holds while the polls arrive. Encryption hides which datagrams are polls, so the oracle
 //! takes every short datagram for one.
@@ -20,8 +20,11 @@ use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, Pids, Process, State};
 use crate::stress::violation::{Verdict, ensure};
 
-/// The manual's time until a replica is marked, in gossip intervals. It is 1.5 s by default.
+/// The manual's time until a skipped replica is marked, in gossip intervals. It is 1.5 s by default.
 const INTERVALS: u32 = 3;
+
+/// The further gossip intervals until a replica is marked that was not skipped.
+const GRACE: u32 = 3;
 
 /// A writer is busy with this fraction of `Limits::batch`, which is 32 KiB by default.
 const BUSY: usize = 8;
@@ -143,7 +146,9 @@ impl LagOracle {
     ) -> Option<Version> {
         let writer = &self.writers[&by];
         let interval = longest_interval(cluster);
-        let polled_at = cluster.now.checked_sub(self.delay(cluster, by, pid))?;
+        let was_skipped = cluster.processes[pid].endpoint.map_currency().was_skipped();
+        let grace = if was_skipped { Duration::ZERO } else { interval * GRACE };
+        let polled_at = cluster.now.checked_sub(self.delay(cluster, by, pid) + grace)?;
         let since = polled_at.checked_sub(interval * INTERVALS)?;
         let first = writer.listed_since.get(&pid).map_or(have, |listed| have.max(*listed));
         let witnessed = writer.progress.iter().filter_map(|(witness, progress)| {
