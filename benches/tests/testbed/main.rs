@@ -4,6 +4,7 @@
 
 mod batches;
 mod broadcast;
+mod currency;
 mod degraded;
 mod idle;
 mod lagging;
