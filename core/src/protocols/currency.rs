@@ -43,7 +43,7 @@ use crate::protocols::currency::outage::Outage;
 use crate::protocols::currency::survey::Survey;
 pub use crate::protocols::currency::synchronization::Synchronization;
 
-/// What a node knows about the currency of its replica; see the [module documentation](self).
+/// What a node knows about the currency of its replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Currency<P: Peer> {
