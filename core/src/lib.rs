@@ -120,6 +120,9 @@ pub mod unstable {
     pub mod buffer {
         pub use crate::util::buffer::copy_into;
     }
+    pub mod collecting {
+        pub use crate::protocols::collecting::*;
+    }
     pub mod currency {
         pub use crate::protocols::currency::*;
     }

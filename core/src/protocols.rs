@@ -20,6 +20,7 @@
 pub mod adoption;
 pub(crate) mod ages;
 pub mod averaging;
+pub(crate) mod collecting;
 pub(crate) mod currency;
 pub mod cyclon;
 pub(crate) mod departure;

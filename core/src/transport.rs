@@ -30,7 +30,7 @@
 //! | handover: all but `Give` and `Poll` | all frames that are not urgent | The `handover-*` suites reorder all messages. |
 //! | `WritesAck` | all frames that are not urgent | It concerns only writes that travel in the opposite direction. |
 //! | `MapSkipped` | all frames that are not urgent | It only makes a replica mark itself sooner. |
-//! | publications, `Lost`, long queries and answers, `Give`, `Poll`, the map, `WritesAsk` | nothing | |
+//! | publications, `Lost`, long queries and answers, `Give`, `Poll`, the map, `WritesAsk`, collecting | nothing | |
 //!
 //! Nothing is inserted into a partly sent frame (`path-overtaking-2`). An urgent frame passes such
 //! a frame in an idle lane, which the receiver reassembles separately. Releases since 0.1.2 read

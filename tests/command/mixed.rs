@@ -259,6 +259,7 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
                 members.lines().filter_map(|it| it.split_once("lacks ")?.1.split_once(')'));
             let is_later = |it| {
                 [
+                    "collecting",
                     "forwarding",
                     "hosting",
                     "moving",

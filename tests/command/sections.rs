@@ -142,7 +142,7 @@ async fn a_recording_ends_at_its_limit_and_replays_until_there() -> Result {
     assert!(matches!(replayed, Err(SectionError::Cut(it)) if it.steps > 0), "{replayed:?}");
     let (code, text, _) = replay("cut-sections", &trace)?;
     assert!(
-        code == Some(0) && text.matches("until the limit of the recording").count() == 8,
+        code == Some(0) && text.matches("until the limit of the recording").count() == 9,
         "{text}"
     );
     Ok(())

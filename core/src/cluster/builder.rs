@@ -334,7 +334,8 @@ impl EndpointBuilder {
             history,
             rng_seed.rotate_left(16),
         );
-        let services = Services::new(&view, broadcast, map, protocols.start(&view, rng_seed)?);
+        let hosting = protocols.start(&view, rng_seed)?;
+        let services = Services::new(&view, broadcast, map, hosting, rng_seed.rotate_left(52));
         let mut endpoint =
             Endpoint::new(view, host, lifecycle, (roll_call, turnover), transport, services, start);
         if let Some(warning) = warning {

@@ -80,11 +80,14 @@ pub enum Capability {
     /// The member always answers a node that asks for a comparison of their maps. It also tells a member
     /// when writes to the map skip that member.
     Currency,
+    /// The member collects and relays the updates of members that [linger](Config::linger). Members without
+    /// this capability get these updates in the ordinary way.
+    Collecting,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -99,6 +102,7 @@ impl Capability {
         Self::Moving,
         Self::Turnover,
         Self::Currency,
+        Self::Collecting,
     ];
 
     fn bit(self) -> u64 {
@@ -123,6 +127,7 @@ impl fmt::Display for Capability {
             Self::Moving => "moving",
             Self::Turnover => "turnover",
             Self::Currency => "currency",
+            Self::Collecting => "collecting",
         })
     }
 }

@@ -186,6 +186,15 @@ pub struct Config {
     /// off. Default: 10 ms.
     #[serde(with = "duration")]
     pub pacing_interval: Duration,
+    /// How long this node's broadcasts and writes to the map may wait for those of other members, so that
+    /// they share datagrams. At most one `gossip_interval`. Default: zero, which sends them at once.
+    ///
+    /// Set this if many members each send a little, such as their load every second. 100 ms is a good
+    /// start. A confirmed message or write does not wait, and neither does a node that sends more than
+    /// 4 KiB in a gossip interval. The setting has no effect on topics, with a `memory_limit`, on a
+    /// client, or in an overlay.
+    #[serde(with = "duration")]
+    pub linger: Duration,
     /// Whether the node discovers the MTU of each path with bulk data, and then sends that data in
     /// datagrams of up to 9,000 bytes. Both ends must take part. Default (`None`): on for a `Cluster`
     /// on a UDP socket under Linux, and off otherwise.
@@ -199,7 +208,8 @@ pub struct Config {
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
-    /// To how many members a node sends the bulk writes of the map. Like `limits`, only for the stress test.
+    /// To how many members a node sends the bulk writes of the map. The batches of updates that linger have
+    /// the square of this fanout. Like `limits`, only for the stress test.
     #[doc(hidden)]
     #[serde(skip)]
     pub map_fanout: u8,
@@ -318,6 +328,7 @@ impl From<Preset> for Config {
             max_protocol_state: 1 << 20,
             required_protocols: Vec::new(),
             pacing_interval: layers::BATCHING_DELAY,
+            linger: Duration::ZERO,
             mtu_discovery: None,
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
@@ -369,6 +380,11 @@ impl Config {
             ("gossip_interval", is_interval(self.gossip_interval), "1 ms to 49 days"),
             ("stall_timeout", self.stall_timeout >= TICK, "at least 1 ms"),
             ("pacing_interval", self.pacing_interval <= Duration::from_secs(1), "0 to 1 s"),
+            (
+                "linger",
+                self.linger <= self.gossip_interval,
+                "at most one gossip_interval, which is 500 ms by default",
+            ),
             ("subscription_capacity", self.subscription_capacity >= 1 << 20, "at least 1 MiB"),
             ("fanout_margin", self.fanout_margin.abs() <= 32.0, "-32 to 32"),
             ("max_datagram", Self::DATAGRAMS.contains(&self.max_datagram), "233 to 65507 bytes"),

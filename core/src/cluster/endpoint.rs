@@ -2,6 +2,7 @@
 //! of each service. Rustdoc lists them in the order of the modules, so `event_loop` must stay the
 //! first module with public methods.
 
+mod collecting;
 mod dispatch;
 mod event_loop;
 mod hosting;

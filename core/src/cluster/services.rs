@@ -6,6 +6,7 @@
 
 mod bottlenecks;
 pub(super) mod broadcast;
+pub(super) mod collecting;
 pub(super) mod error;
 mod fitness;
 pub mod gauges;
@@ -26,6 +27,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::broadcast::Broadcast;
+use self::collecting::CollectingService;
 use self::gauges::GaugesService;
 use self::hosting::Hosting;
 use self::keys::KeyJobs;
@@ -97,6 +99,7 @@ pub struct Unflushed {
 }
 
 pub(super) struct Services {
+    pub(super) collecting: CollectingService,
     pub(super) broadcast: Broadcast,
     pub(super) map: MapService,
     pub(super) topics: TopicsService,
@@ -115,17 +118,32 @@ impl Services {
         broadcast: Broadcast,
         map: MapService,
         hosting: Hosting,
+        seed: u64,
     ) -> Self {
         let config = &view.config;
         let (placements, keys, search, size) = Default::default();
         let topics = TopicsService::new(config);
         let queries = QueriesService::new(config);
         let gauges = GaugesService::new(config);
-        Self { broadcast, map, topics, queries, gauges, hosting, placements, keys, search, size }
+        let collecting = CollectingService::new(config, seed);
+        Self {
+            collecting,
+            broadcast,
+            map,
+            topics,
+            queries,
+            gauges,
+            hosting,
+            placements,
+            keys,
+            search,
+            size,
+        }
     }
 
-    pub(super) fn all(&self) -> [&dyn Service; 7] {
+    pub(super) fn all(&self) -> [&dyn Service; 8] {
         let Self {
+            collecting,
             broadcast,
             map,
             topics,
@@ -137,11 +155,12 @@ impl Services {
             search: _,
             size: _,
         } = self;
-        [broadcast, map, topics, queries, gauges, hosting, placements]
+        [collecting, broadcast, map, topics, queries, gauges, hosting, placements]
     }
 
-    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 7] {
+    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 8] {
         let Self {
+            collecting,
             broadcast,
             map,
             topics,
@@ -153,7 +172,7 @@ impl Services {
             search: _,
             size: _,
         } = self;
-        [broadcast, map, topics, queries, gauges, hosting, placements]
+        [collecting, broadcast, map, topics, queries, gauges, hosting, placements]
     }
 
     /// Returns the service protocols that can be recorded, each with an empty trace section that
@@ -166,6 +185,7 @@ impl Services {
             (Section::built_in("gauges"), &mut self.gauges.protocol),
             (Section::built_in("currency"), &mut self.map.currency.protocol),
             (Section::built_in("history"), &mut self.broadcast.history.protocol),
+            (Section::built_in("collecting"), &mut self.collecting.protocol),
         ];
         self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
     }
@@ -191,7 +211,7 @@ impl Services {
         }
     }
 
-    /// Passes a frame to its service. If the frame relays a message for the main protocol stack,
+    /// Passes a frame to its service. If the frame carries a message for the main protocol stack,
     /// returns the original sender and that message.
     pub(super) fn on_frame(
         &mut self,
@@ -205,6 +225,7 @@ impl Services {
             Frame::Queries(message) => self.queries.on_message(cx, from, message),
             Frame::Gauges(message) => self.gauges.on_message(cx, from, message),
             Frame::Handover(name, message) => self.placements.on_message(cx, from, &name, message),
+            Frame::Collecting(message) => self.collecting.on_message(cx, from, message),
             Frame::Negotiation(message) => self.hosting.on_negotiation(cx, from, message),
             Frame::Hosted(id, message) => self.hosting.on_message(cx, from, &id, message),
             Frame::Extension(Extension::Processing(message)) => {
@@ -219,6 +240,15 @@ impl Services {
             }
             Frame::Extension(Extension::MapSkipped { is_direct }) => {
                 self.map.on_skipped(cx, from, is_direct)
+            }
+            Frame::Extension(Extension::Complaint { is_late }) => {
+                self.collecting.on_complaint(cx.view, from, is_late)
+            }
+            Frame::Extension(Extension::Resignation) => {
+                self.collecting.on_resignation(cx.view, from)
+            }
+            Frame::Extension(Extension::Digest { fingerprint, heads }) => {
+                return Some((from, self.broadcast.on_digest(cx.view, fingerprint, &heads)));
             }
             Frame::Extension(relayed) => {
                 return relay::receive(cx, &mut self.broadcast, &mut self.map, from, relayed);

@@ -204,17 +204,19 @@ impl<P: Peer> Map<P> {
         write.time.max(held + 1).max(self.replica.floor() + 1)
     }
 
-    /// Checks, applies and spreads a local write (lines 1 to 3).
-    fn write(&mut self, context: &mut Context<'_, P, Self>, write: &Write) {
+    /// Checks and applies a local write (lines 1 to 3). Returns its entry, which the caller must spread.
+    fn write(&mut self, context: &mut Context<'_, P, Self>, write: &Write) -> Option<Entry> {
         if let Err(why) = self.check(write) {
-            return context.notify(Notice::Refused(why));
+            context.notify(Notice::Refused(why));
+            return None;
         }
-        self.issue(context, write, self.stamp(write));
+        Some(self.issue(context, write, self.stamp(write)))
     }
 
     fn retract(&mut self, context: &mut Context<'_, P, Self>, key: String) {
         if let Some(stamp) = self.own_value(&key).map(Entry::stamp) {
-            self.issue(context, &Write::new(key, None, stamp), stamp);
+            let tombstone = self.issue(context, &Write::new(key, None, stamp), stamp);
+            self.spread(context, tombstone);
         }
     }
 
@@ -224,13 +226,13 @@ impl<P: Peer> Map<P> {
         held.filter(|held| !held.is_tombstone() && held.dot().writer == self.next.writer)
     }
 
-    /// Gives a write the next dot, applies it, and sends it to the other nodes (line 3).
-    fn issue(&mut self, context: &mut Context<'_, P, Self>, write: &Write, stamp: u64) {
+    /// Gives a write the next dot, and applies it (line 3).
+    fn issue(&mut self, context: &mut Context<'_, P, Self>, write: &Write, stamp: u64) -> Entry {
         let replaces = self.replica.get(write.key.as_bytes()).map(Entry::dot);
         let entry = Entry::new(write, stamp, self.next, replaces);
         self.next.counter += 1;
         self.receive(context, &entry);
-        self.spread(context, entry);
+        entry
     }
 
     /// Merges an entry, and marks its dot as seen (lines 4 and 5). Returns whether the entry
@@ -434,7 +436,16 @@ impl<P: Peer> Protocol<P> for Map<P> {
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         match request {
-            Request::Write(write) => self.write(context, &write),
+            Request::Write(write) => {
+                if let Some(entry) = self.write(context, &write) {
+                    self.spread(context, entry);
+                }
+            }
+            Request::WriteFor(write, members) => {
+                if let Some(entry) = self.write(context, &write) {
+                    self.withhold(context, entry, members);
+                }
+            }
             Request::Retract(key) => self.retract(context, key),
             Request::Expire(key) => {
                 if let Some(entry) = self.replica.get(key.as_bytes()).cloned() {

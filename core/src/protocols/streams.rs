@@ -70,6 +70,8 @@
 //!   subscribes at the origin, and misses nothing.
 //! - **Busy streams.** The origin of a busy stream assigns new parents to complete nodes, so that
 //!   they share the load and few copies cross zones. `streams/assignment.rs` has these rules.
+//! - **Quiet origins.** A complete node that lingers sends its segments in batches with those of other
+//!   origins, and its stream then needs no tree. `streams/collected.rs` has these rules.
 //! - **Degraded members.** The complete node leaves a parent through which it lags, and its origin
 //!   can skip a lagging minority. `streams/moving.rs` and `streams/skipping.rs` have these rules.
 //! - **Late joiners.** When a node first learns of a stream, its early segments may already be
@@ -103,6 +105,7 @@ use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Peers, Protocol};
 
 mod assignment;
 mod catching_up;
+mod collected;
 mod delivering;
 mod flow_control;
 mod limits;
@@ -132,6 +135,9 @@ const LAST: u64 = 1 << 62;
 /// The credit that suffices on a short path, in segments. A complete node uses more of its child's
 /// credit only if the path to that child needs more.
 pub(crate) const BASIC_CREDIT: u16 = 256;
+
+/// The maximum number of polls per tick, so that the replies fit into a socket's receive buffer.
+pub(crate) const BURST: usize = 256;
 
 /// The index of this node's own stream.
 const OWN: usize = 0;
@@ -574,6 +580,9 @@ impl<P: Peer> Protocol<P> for Streams<P> {
             return self.on_assignment(context, from, parent);
         }
         match message {
+            Message::Part { origin, number, silence, part } if from == context.me() => {
+                self.on_collected(context, (origin, number), silence, part);
+            }
             Message::Part { origin, number, silence, part } => {
                 self.on_segment(context, from, (origin, number), silence, part);
             }

@@ -16,7 +16,10 @@ use crate::SocketPeer;
 use crate::protocols::currency::{Report, Watermark};
 use crate::protocols::lifecycle::Stage;
 use crate::protocols::negotiation::{self, ProtocolId};
-use crate::protocols::{ages, gauges, handover, map, queries, reach, replacement, topics};
+use crate::protocols::streams::{Head, MAX_HEADS};
+use crate::protocols::{
+    ages, collecting, gauges, handover, map, queries, reach, replacement, topics,
+};
 use crate::stacks::standard::Message;
 use crate::subject::Subject;
 use crate::wire::{Malformed, Reader, Wire, Writer};
@@ -35,6 +38,7 @@ const GAUGES: u8 = 8;
 const NEGOTIATION: u8 = 9;
 const HOSTED: u8 = 10;
 const HANDOVER: u8 = 11;
+const COLLECTING: u8 = 12;
 
 /// The maximum size of a hosted protocol's message: 1 MiB of payload, plus 64 KiB for other fields.
 pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
@@ -58,6 +62,7 @@ pub(crate) enum Frame {
     /// A message about handing over shards of the named *placement* (an assignment of shards to
     /// members). It goes only to members that take part in that placement, or that can relay it.
     Handover(Subject, handover::Envelope<SocketPeer>),
+    Collecting(collecting::Message<SocketPeer>),
 }
 
 /// The kind of an incomplete frame, as its first bytes show. With a memory limit, the kind decides
@@ -123,8 +128,15 @@ pub(crate) enum Extension {
     /// A message between a member and a joiner that replaces a crashed member.
     Replacement(replacement::Message),
     /// The sender has dropped writes to the map that were meant for the receiver. If `is_direct`, the sender
-    /// is their writer, and has found its own path to the receiver too slow.
+    /// is their writer or relays a collector's batches, and has found its own path to the receiver too slow.
     MapSkipped { is_direct: bool },
+    /// Tells a collector that an update of the sender was delayed. Unless `is_late`, the update only had to
+    /// be retransmitted.
+    Complaint { is_late: bool },
+    /// The sender asks the receiver to choose another collector.
+    Resignation,
+    /// A digest of some broadcast streams, with a fingerprint of all streams.
+    Digest { fingerprint: u64, heads: Box<ArrayVec<Head<SocketPeer>, MAX_HEADS>> },
 }
 
 /// An acknowledgement request or an acknowledgement that can travel through another member.
@@ -171,6 +183,7 @@ impl Wire for Frame {
             Self::Topics(message) => tagged(TOPICS, message, frame),
             Self::Queries(message) => tagged(QUERIES, message, frame),
             Self::Gauges(message) => tagged(GAUGES, message, frame),
+            Self::Collecting(message) => tagged(COLLECTING, message, frame),
             Self::Negotiation(message) => tagged(NEGOTIATION, message, frame),
             Self::Handover(placement, message) => {
                 tagged(HANDOVER, placement, frame);
@@ -191,6 +204,7 @@ impl Wire for Frame {
             () if frame.take_if(TOPICS) => topics::Message::decode(frame).map(Self::Topics),
             () if frame.take_if(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
             () if frame.take_if(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
+            () if frame.take_if(COLLECTING) => Wire::decode(frame).map(Self::Collecting),
             () if frame.take_if(NEGOTIATION) => Wire::decode(frame).map(Self::Negotiation),
             () if frame.take_if(HOSTED) => {
                 Ok(Self::Hosted(Wire::decode(frame)?, frame.tail(MAX_HOSTED)?))
@@ -254,7 +268,7 @@ mod tests {
         }
 
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..14_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..17_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

@@ -8,6 +8,7 @@ use rumormill::protocols::map::Map;
 use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
 use rumormill::trace::{Replayed, SectionError};
+use rumormill::unstable::collecting::Collecting;
 use rumormill::unstable::currency::Currency;
 use rumormill::unstable::handover::Handover;
 use rumormill::unstable::lifecycle::{History, Lifecycle};
@@ -29,10 +30,11 @@ const BUILT_IN: [(&str, Replay); 5] = [
 
 /// The sections whose absence is not an error. Release 0.1.2 recorded none of them, and a
 /// `handover` section exists only for each placement that the node serves.
-const OPTIONAL: [(&str, Replay); 3] = [
+const OPTIONAL: [(&str, Replay); 4] = [
     ("handover", Section::replay::<Handover<_>>),
     ("currency", Section::replay::<Currency<_>>),
     ("history", Section::replay::<History<_>>),
+    ("collecting", Section::replay::<Collecting<_>>),
 ];
 
 /// Describes the parts of a node that are never recorded.

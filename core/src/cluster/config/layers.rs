@@ -14,7 +14,7 @@ use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership, Profile};
 use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
-use crate::protocols::{cyclon, gauges, map, queries, reach, streams, topics};
+use crate::protocols::{collecting, cyclon, gauges, map, queries, reach, streams, topics};
 use crate::reach::Millionths;
 use crate::stacks::delivery::Delivery;
 use crate::stacks::overlay::{self, Overlay};
@@ -314,6 +314,17 @@ impl Config {
             surveys: 8,
             // A value of the maximum size takes two minutes at 70 kbit/s.
             stalled_surveys: (Duration::from_secs(120).as_nanos() / retry.as_nanos()) as u32 + 1,
+        }
+    }
+
+    /// The settings for updates that linger.
+    pub(crate) fn collecting(&self) -> collecting::Settings {
+        collecting::Settings {
+            linger: ticks(self.linger),
+            // A batch of this many short updates fills dozens of datagrams, so more company saves nothing.
+            capacity: 512,
+            // Batches are light, so few hops matter more than few copies. Two hops reach 90 members.
+            fanout: self.map_fanout.saturating_mul(self.map_fanout),
         }
     }
 

@@ -130,6 +130,7 @@ impl Endpoint {
     }
 
     fn finish_input(&mut self) {
+        self.continue_collecting();
         self.drain_transport();
         self.continue_placements();
         self.continue_lifecycle();
@@ -175,7 +176,15 @@ impl Endpoint {
         if !Standard::is_reliable(&message) {
             self.inspect_for_turnover(from, &message);
             self.pass_message(from, message);
-        } else if let Some(segment) = services.broadcast.inbound.admit(metrics, from, message) {
+        } else {
+            self.receive_segment(from, message);
+        }
+    }
+
+    #[inline]
+    pub(super) fn receive_segment(&mut self, from: SocketPeer, segment: Message) {
+        let inbound = &mut self.services.broadcast.inbound;
+        if let Some(segment) = inbound.admit(&mut self.metrics, from, segment) {
             self.pass_segment(from, segment);
         }
     }
@@ -207,6 +216,7 @@ impl Endpoint {
     }
 
     pub(super) fn on_sent(&mut self) {
+        self.continue_collecting();
         if self.lifecycle_view().machine.leaving.has_newcomers() {
             self.request_lifecycle(lifecycle::Request::Sent);
         }
@@ -253,7 +263,10 @@ impl Endpoint {
             lifecycle.with_view(view).add_sought_name(&to, &mut message);
             lifecycle.outdated.withhold(&to, &mut message);
             services.broadcast.history.restrict(view, &to, &mut message);
-            lifecycle.with_view(view).send(transport, &to, Frame::Machine(message));
+            let remaining = services.broadcast.lingering.hold_back(view, &to, &message);
+            let frame = services.broadcast.with_fingerprint(view, &to, &message);
+            let frame = frame.unwrap_or(Frame::Machine(message));
+            lifecycle.with_view(view).send(transport, remaining.as_deref().unwrap_or(&to), frame);
         }
         lifecycle.observe(view, transport);
         // The assignment of shards to members also depends on failed members. Membership emits no

@@ -19,7 +19,7 @@ impl Endpoint {
     /// After [`WriteError::Blocked`], try again when the node has handled a datagram or a timeout.
     pub fn map_write(&mut self, now: Duration, write: &Write) -> Result<(), WriteError> {
         let (services, cx) = &mut self.at(now);
-        services.map.write(cx, write)
+        services.map.write(cx, write, &mut services.collecting)
     }
 
     /// As [`map_write`](Self::map_write), and asks the recipients to acknowledge. One
@@ -41,7 +41,10 @@ impl Endpoint {
         requirement: &Requirement,
     ) -> Result<WriteId, WriteError> {
         let (services, cx) = &mut self.at(now);
-        services.map.write_confirmed(cx, write, requirement)
+        let id = services.map.write_confirmed(cx, write, requirement)?;
+        // The confirmation also covers the earlier writes.
+        services.collecting.release(cx, &[]);
+        Ok(id)
     }
 
     /// The value of a key in the local replica.

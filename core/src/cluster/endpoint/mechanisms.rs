@@ -12,6 +12,12 @@ pub struct Mechanisms {
     pub planned_trees: u64,
     /// The members that batches of writes have skipped, summed over the batches.
     pub skipped_members: u64,
+    /// The updates that the node has handed to a collector.
+    pub lingering_updates: u64,
+    /// The updates that the node has collected for other members.
+    pub collected_updates: u64,
+    /// How often an update of the node has not returned from its collector in time.
+    pub overdue_updates: u64,
 }
 
 /// The counts of a node.

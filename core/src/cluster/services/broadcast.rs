@@ -10,9 +10,11 @@ mod activity;
 mod backpressure;
 mod duplicates;
 mod error;
+mod fingerprint;
 mod flush;
 mod history;
 mod inbound;
+mod lingering;
 mod recent;
 mod tree;
 
@@ -32,10 +34,12 @@ pub use recent::RecentMessage;
 
 use self::backpressure::Backpressure;
 use self::inbound::Inbound;
+use self::lingering::Lingering;
 use self::recent::Recent;
 use self::tree::Tree;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
+use super::collecting::CollectingService;
 use crate::cluster::config::TICK;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
 use crate::cluster::context::Cx;
@@ -77,6 +81,7 @@ pub(crate) struct Broadcast {
     was_blocked: bool,
     bottlenecks: Bottlenecks,
     tree: Tree,
+    pub(crate) lingering: Lingering,
     pub(crate) history: History,
     pub(crate) inbound: Inbound,
     pub(crate) backpressure: Backpressure,
@@ -109,6 +114,7 @@ impl Broadcast {
             was_blocked: false,
             bottlenecks: Bottlenecks::default(),
             tree: Tree::new(seed),
+            lingering: Lingering::default(),
             history,
             inbound,
             backpressure,
@@ -166,13 +172,19 @@ impl Broadcast {
             self.mark_processed(cx, cx.view.id(), 0..self.next + 1);
         }
         let progress = self.take_reply().expect("with capacity, the protocol replies at once")?;
-        self.count_sent(cx.view, payload);
+        let sequence = self.count_sent(cx.view, payload);
+        self.lingering.on_confirmed(sequence);
         if !requirement.recipients.is_filtered()
             && requirement.delivery().in_ticks(TICK)?.doubt == Millionths::ZERO
         {
             self.recent.confirm_latest(&progress.reach);
         }
         Ok(progress)
+    }
+
+    /// Passes this node's new segments to the collector, if they may linger.
+    pub(crate) fn offer(&mut self, cx: &mut Cx<'_>, collecting: &mut CollectingService) {
+        self.lingering.offer(cx, collecting, &mut self.tree);
     }
 
     /// Whether another confirmation with this requirement can begin. With `None`, checks that a
@@ -480,6 +492,11 @@ impl Service for Broadcast {
         if self.bottlenecks.is_due(cx.now) {
             self.warn_of_slow_receivers(cx);
         }
+    }
+
+    /// A leaving node waits for the acknowledgements of its children, so it needs a tree.
+    fn flush(&mut self, cx: &mut Cx<'_>) {
+        self.lingering.end(cx, &mut self.tree);
     }
 
     fn is_flushed(&self, LifecycleView { view, .. }: LifecycleView<'_>) -> bool {

@@ -58,6 +58,7 @@ use self::writing::polling::Polling;
 use self::writing::routing::Routing;
 use self::writing::sending::Sending;
 use super::Service;
+use super::collecting::{CollectingService, Quota, Update};
 use super::error::check_epoch;
 use super::machine::ServiceMachine;
 use crate::cluster::context::Cx;
@@ -82,6 +83,9 @@ pub(crate) struct MapService {
     routing: Routing,
     pacing: Pacing,
     polling: Polling,
+    quota: Quota,
+    /// The entry of a write that is about to linger.
+    withheld: Option<Entry>,
     sources: Sources,
     leaving: Leaving,
     owners: Owners,
@@ -120,6 +124,8 @@ impl MapService {
             routing: Routing::new(seed.rotate_left(12)),
             pacing: Pacing::default(),
             polling: Polling::default(),
+            quota: Quota::default(),
+            withheld: None,
             sources: Sources::default(),
             leaving: Leaving::default(),
             leases: Leases::default(),
@@ -168,10 +174,19 @@ impl MapService {
         self.leaving.end_by(deadline);
     }
 
-    pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {
+    pub(crate) fn write(
+        &mut self,
+        cx: &mut Cx<'_>,
+        write: &Write,
+        collecting: &mut CollectingService,
+    ) -> Result<(), WriteError> {
         if !write.is_renewal(self.machine()) || cx.lifecycle.is_leaving() {
             let stamped = self.admit(cx, write)?;
-            self.request(cx, Request::Write(stamped));
+            if collecting.is_available(cx) && self.quota.admits(cx.view, write.length()) {
+                self.write_lingering(cx, stamped, collecting);
+            } else {
+                self.request(cx, Request::Write(stamped));
+            }
         }
         self.leases.set(&write.key, cx.now, write.ttl);
         Ok(())
@@ -312,6 +327,19 @@ impl MapService {
         if is_storing || self.pacing.blocks(cx) { Err(WriteError::Blocked) } else { Ok(write) }
     }
 
+    fn write_lingering(
+        &mut self,
+        cx: &mut Cx<'_>,
+        write: map::Write,
+        collecting: &mut CollectingService,
+    ) {
+        self.request(cx, Request::WriteFor(write, collecting.outsiders(cx.view).to_vec()));
+        if let Some(entry) = self.withheld.take() {
+            let message = Message::Writes { entries: Vec::from([entry]), relay: Vec::new() };
+            collecting.hand_over(cx, &Update::Write(cx.view.id(), message));
+        }
+    }
+
     fn count_own_replica(&mut self, cx: &Cx<'_>) {
         let replica = self.machine().replica();
         let writer = self.machine().next_dot().writer;
@@ -395,6 +423,7 @@ impl MapService {
                     self.on_compared(cx, result);
                     has_compared = true;
                 }
+                Notice::Withheld(entry) => self.withheld = Some(entry),
                 // This cannot happen, since each write is checked beforehand.
                 Notice::Refused(_) => {}
             }

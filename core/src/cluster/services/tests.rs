@@ -94,6 +94,12 @@ fn maps(is_durable: bool) -> Pair<MapService> {
     pair
 }
 
+fn write_at_first(pair: &mut Pair<MapService>, write: &Write) {
+    let written =
+        pair.at(1, |it, cx| it.write(cx, write, &mut CollectingService::new(&cx.view.config, 0)));
+    written.expect("it is valid");
+}
+
 fn to_map(map: &mut MapService, cx: &mut Cx<'_>, from: SocketPeer, frame: Frame) {
     match frame {
         Frame::Map(message) => map.on_message(cx, from, message),
@@ -121,7 +127,7 @@ fn a_stored_write_is_confirmed_only_after_the_commits() {
 fn an_ephemeral_entry_is_hidden_when_its_owner_fails() {
     let mut pair = maps(false);
     let watch = pair.at(2, |it, _| it.watches.add(""));
-    pair.at(1, |it, cx| it.write(cx, &Write::put("a", "1").ephemeral())).expect("it is valid");
+    write_at_first(&mut pair, &Write::put("a", "1").ephemeral());
     pair.run(to_map);
     let changes = |it: &mut MapService, _: &mut Cx<'_>| {
         Vec::from_iter(iter::from_fn(|| it.poll_watch(watch)))
@@ -136,7 +142,7 @@ fn an_ephemeral_entry_is_hidden_when_its_owner_fails() {
 fn a_flush_of_the_map_warns_unless_the_writes_were_acknowledged() {
     for is_connected in [true, false] {
         let mut pair = maps(false);
-        pair.at(1, |it, cx| it.write(cx, &Write::put("a", "1"))).expect("it is valid");
+        write_at_first(&mut pair, &Write::put("a", "1"));
         pair.at(1, Service::flush);
         is_connected.then(|| pair.run(to_map));
         pair.at(1, |it, cx| it.close(cx, true));

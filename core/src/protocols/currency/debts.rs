@@ -190,7 +190,7 @@ impl<P: Peer> Currency<P> {
         }
     }
 
-    /// Handles the poll of a busy writer.
+    /// Handles the poll of a busy writer, or of a relay that has skipped a batch of writes.
     pub(super) fn note_due_writes(
         &mut self,
         context: &mut Cx<'_, P>,
@@ -200,11 +200,14 @@ impl<P: Peer> Currency<P> {
         let counter = Counter::Writer(writer);
         let is_met = self.replica.count(counter) >= due;
         let is_marked = self.debts.all.iter().any(|it| it.counter == counter && it.grace == 0);
+        let has_capacity = self.debts.all.len() < CAPACITY;
         let is_superseded = |debt: &Debt<P>| match debt.counter {
             Counter::All => true,
             Counter::Run { writer: of_run, .. } => of_run == writer,
+            // A relay polls for many writers in turn, and that must not interrupt the mark.
+            Counter::Writer(other) if other != writer => debt.grace > 0 || !has_capacity,
             // Polls can overtake each other, and an older poll proves nothing.
-            Counter::Writer(earlier) => earlier != writer || is_met && debt.due <= due,
+            Counter::Writer(_) => is_met && debt.due <= due,
         };
         self.debts.all.retain(|debt| debt.witness != from || !is_superseded(debt));
         let debt = if is_marked || self.was_skipped() {

@@ -6,6 +6,7 @@
 //! for lack of space, and *synchronised* once it has caught up with the cluster after starting.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -163,6 +164,10 @@ pub enum Request<P: Peer> {
     /// Drops the pass in progress without a notice.
     #[doc(hidden)]
     Abandon,
+    /// Like `Write`, but mails the entry only to these members. The driver gets the entry in
+    /// [`Notice::Withheld`], and passes it to the other members.
+    #[doc(hidden)]
+    WriteFor(Write, Vec<P>),
 }
 
 /// What the map reports to the application.
@@ -186,6 +191,9 @@ pub enum Notice<P: Peer> {
     },
     /// A write was not made.
     Refused(Refusal),
+    /// The entry of a [`Request::WriteFor`].
+    #[doc(hidden)]
+    Withheld(Entry),
 }
 
 /// The result of a round of anti-entropy.

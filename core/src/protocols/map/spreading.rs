@@ -28,7 +28,7 @@ use core::mem;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::fanout::Route;
-use crate::protocols::map::{Entry, Map, Message, Spread, Timer};
+use crate::protocols::map::{Entry, Map, Message, Notice, Spread, Timer};
 use crate::{Context, Peer, Ticks};
 
 /// A node switches to bulk mode while its recent writes exceed `settings.batch / BULK` bytes. With
@@ -73,6 +73,19 @@ impl<P: Peer> Map<P> {
             let batch = mem::take(batch);
             self.send_batch(context, batch);
         }
+    }
+
+    /// Mails a write to some members, and leaves the others to the driver.
+    pub(super) fn withhold(
+        &self,
+        context: &mut Context<'_, P, Self>,
+        entry: Entry,
+        members: Vec<P>,
+    ) {
+        if !members.is_empty() {
+            self.mail(context, Vec::from([entry.clone()]), members);
+        }
+        context.notify(Notice::Withheld(entry));
     }
 
     fn is_bulk(&self) -> bool {

@@ -51,7 +51,8 @@ impl<P: Peer> Streams<P> {
     /// Unsubscribes from the former parent, and asks `parent` for the missing segments.
     pub(super) fn move_to(&mut self, context: &mut Context<'_, P, Self>, slot: usize, parent: P) {
         let stream = &mut self.streams[slot];
-        if let Some(former) = stream.supply.source.replace(parent).filter(|it| *it != parent) {
+        let former = stream.supply.source.replace(parent);
+        if let Some(former) = former.filter(|it| *it != parent && *it != context.me()) {
             context.send(Message::Stop { origin: stream.origin }, &[former]);
         }
         self.want(context, slot, true);
@@ -139,6 +140,9 @@ impl<P: Peer> Streams<P> {
             supply.source = Some(if oldest > *mine { origin } else { from });
             let again = next > *mine;
             self.want(context, slot, again);
+        } else if supply.source == Some(context.me()) && from != origin {
+            // No parent repeats a lost batch. The origin is different, since it is ahead while it lingers.
+            self.catch_up(context, slot);
         }
     }
 

@@ -50,7 +50,10 @@ impl<P: Peer> Streams<P> {
         supply.acknowledged = *next;
         supply.limit = *next + u64::from(credit);
         let next = if wants_any { ANY } else { *next };
-        context.send(Message::Want { origin: *origin, next, credit, lost }, &[parent]);
+        // The parent of a collected stream is the node itself.
+        if parent != context.me() {
+            context.send(Message::Want { origin: *origin, next, credit, lost }, &[parent]);
+        }
     }
 
     /// The credit to grant for a stream. The active streams share the free capacity equally, but a

@@ -52,6 +52,11 @@ impl<P: Peer> Message<P> {
         Self::Want { origin, next: LAST - 1, credit: 0, lost: 0 }
     }
 
+    /// The origin of the stream that a poll or a report is about. `None` for any other message.
+    pub(crate) fn polled_origin(&self) -> Option<P> {
+        Status::of(self).map(|status| status.origin)
+    }
+
     /// Whether the message travels along the stream's distribution tree, between a subscriber and
     /// the node that supplies it. Digests, polls, reports and assignments travel between any two
     /// nodes.

@@ -160,7 +160,7 @@ impl<P: Peer> Streams<P> {
         if is_waiting && tracking.waited == most && is_gone {
             self.give_up(context, slot);
         } else if is_waiting && is_trickling {
-            self.want(context, slot, true);
+            self.request_rest(context, slot);
         }
     }
 

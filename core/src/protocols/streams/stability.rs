@@ -43,11 +43,8 @@ use crate::protocols::streams::message::Message;
 use crate::protocols::streams::part::Content;
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::settings::Settings;
-use crate::protocols::streams::{OWN, Streams, skipping};
+use crate::protocols::streams::{BURST, OWN, Streams, skipping};
 use crate::{Context, Neighborhood, Peer, Peers};
-
-/// The maximum number of polls per tick, so that the replies fit into a socket's receive buffer.
-const BURST: usize = 256;
 
 /// The minimum number of new segments between two polls, unless the store is full.
 const MIN_INTERVAL: u64 = 4;

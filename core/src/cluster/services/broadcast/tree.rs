@@ -148,13 +148,35 @@ impl Tree {
         !is_postponed && (load != plan.load || load == Load::Busy && is_outdated)
     }
 
+    /// Notes that the members leave the tree, because the stream has begun to [linger](super::lingering).
+    pub(super) fn forget_plan(&mut self) {
+        self.plan = None;
+    }
+
+    /// Gives each member a parent, after the stream has lingered.
+    pub(super) fn restore(&mut self, cx: &mut Cx<'_>) {
+        self.plan_for(cx, Load::Light, followers(cx.view));
+    }
+
+    /// The members keep their parents if relays save too little.
     fn make_plan(&mut self, cx: &mut Cx<'_>, load: Load) {
+        let mut members = followers(cx.view);
+        let own = cx.view.zone_of(cx.view.id());
+        if !saves_copies(FANOUT, own, members.iter().map(|(zone, _)| *zone)) {
+            members.clear();
+        }
+        self.plan_for(cx, load, members);
+    }
+
+    fn plan_for(&mut self, cx: &mut Cx<'_>, load: Load, members: Vec<(Zone, SocketPeer)>) {
+        // A segment that still lingers can undo an assignment when it arrives.
+        let pause = cx.view.config.gossip_interval / 2 + cx.view.config.linger;
         let plan = Plan {
             made_at: cx.now,
             load,
             members: cx.view.summary.live.clone(),
-            hops: self.route(cx, load).hops(fanout(load)),
-            repeat_at: Some(cx.now + cx.view.config.gossip_interval / 2),
+            hops: self.route(cx, load, members).hops(fanout(load)),
+            repeat_at: Some(cx.now + pause),
             expires_at: None,
         };
         let has_relays = plan.hops.iter().any(|hop| hop.relay.is_some());
@@ -162,15 +184,13 @@ impl Tree {
         self.plan.insert(plan).assign_parents(cx);
     }
 
-    /// The route through the members that accept a parent. It is empty if relays save too little.
-    fn route(&self, cx: &Cx<'_>, load: Load) -> Route<SocketPeer> {
-        let view = cx.view;
-        let members = view.neighbors().filter(|id| view.get(*id).is_some_and(accepts_parent));
-        let mut members = Vec::from_iter(members.map(|id| (view.zone_of(id), id)));
-        let own = view.zone_of(view.id());
-        if !saves_copies(FANOUT, own, members.iter().map(|(zone, _)| *zone)) {
-            return Route::default();
-        }
+    fn route(
+        &self,
+        cx: &Cx<'_>,
+        load: Load,
+        mut members: Vec<(Zone, SocketPeer)>,
+    ) -> Route<SocketPeer> {
+        let own = cx.view.zone_of(cx.view.id());
         members.shuffle(&mut Xoshiro256PlusPlus::seed_from_u64(self.seed));
         if load == Load::Light {
             members.iter_mut().for_each(|(zone, _)| *zone = own);
@@ -199,6 +219,12 @@ impl Tree {
 
 fn fanout(load: Load) -> usize {
     if load == Load::Busy { FANOUT } else { FANOUT * FANOUT }
+}
+
+/// The members that accept a parent, each with its zone.
+fn followers(view: &NodeView) -> Vec<(Zone, SocketPeer)> {
+    let members = view.neighbors().filter(|id| view.get(*id).is_some_and(accepts_parent));
+    members.map(|id| (view.zone_of(id), id)).collect()
 }
 
 fn accepts_parent(member: &Member) -> bool {

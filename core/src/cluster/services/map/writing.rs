@@ -83,6 +83,11 @@ impl Write {
         self.ttl.is_some() && map.own_value(&self.key).is_some_and(is_same)
     }
 
+    /// The length of the key and the value together.
+    pub(super) fn length(&self) -> usize {
+        self.key.len() + self.value.as_ref().map_or(0, Bytes::len)
+    }
+
     pub(super) fn stamped(&self, view: &NodeView) -> map::Write {
         let key = self.key.clone();
         let value = self.value.clone();

@@ -33,7 +33,7 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "a value that expires can simply be deleted",
         file: MAP,
         right: "self.issue(context, &Write::new(key, None, stamp), stamp);",
-        wrong: "self.write(context, &Write::new(key, None, stamp));",
+        wrong: "{ let write = Write::new(key, None, stamp); self.issue(context, &write, self.stamp(&write)) };",
     },
     Bug {
         name: "keeps_its_entry_in_a_tie",
@@ -216,5 +216,12 @@ pub(super) const BUGS: &[Bug] = &[
         file: MAP,
         right: "Message::Compare => context.send(Message::Digest(self.summons())",
         wrong: "Message::Compare => context.send(Message::Digest(self.digest(true))",
+    },
+    Bug {
+        name: "withholds_from_all_members",
+        thought: "every member gets the collector's batches",
+        file: SPREADING,
+        right: "self.mail(context, Vec::from([entry.clone()]), members);",
+        wrong: "",
     },
 ];

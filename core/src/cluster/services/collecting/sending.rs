@@ -1,0 +1,65 @@
+//! Puts the messages of collecting on the paths, and keeps a bad member from holding up others.
+//!
+//! Only a relay sees that its child has stopped answering, long before the failure detector does. The relay
+//! then serves the members behind that child itself.
+//!
+//! Batches have no flow control, so they skip a child that is too slow for them. No single writer is busy
+//! enough to poll that child. The relay therefore polls it, and the child marks its replica of the map.
+
+use core::mem;
+use core::time::Duration;
+
+use super::Update;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::protocols::collecting::Message;
+use crate::protocols::currency::Watermark;
+use crate::protocols::map::Dot;
+use crate::transport::frame::{Extension, Frame};
+use crate::transport::path::{Bulk, Class};
+
+/// A message skips a member for which this many bytes wait, if they take [`LONG_WAIT`] to send.
+/// Anti-entropy then has the rest of that member's link.
+const LONG_QUEUE: usize = 8 << 10;
+const LONG_WAIT: Duration = Duration::from_millis(500);
+
+pub(super) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message<SocketPeer>) {
+    if let Message::Batch { updates, route } = &mut message
+        && to.iter().any(|member| is_silent(cx, *member))
+    {
+        let fanout = cx.view.config.collecting().fanout.into();
+        for (child, route) in mem::take(route).split(fanout) {
+            send(cx, &[child], Message::Batch { updates: updates.clone(), route });
+        }
+    }
+    if to.iter().any(|member| is_behind(cx, *member)) {
+        cx.transport.paths.dropped += 1;
+        report_skip(cx, to, &message);
+    } else {
+        cx.transport.send_bulk(cx.now, to, Class::Plain, Bulk::new(&Frame::Collecting(message)));
+    }
+}
+
+/// Declares the latest write of a skipped batch due.
+fn report_skip(cx: &mut Cx<'_>, to: &[SocketPeer], skipped: &Message<SocketPeer>) {
+    let Message::Batch { updates, .. } = skipped else { return };
+    let latest = updates.iter().rev().find_map(|update| Update::decoded(update).ok()?.dot());
+    if let Some(Dot { writer, counter }) = latest {
+        let written = counter.saturating_add(1);
+        let watermark = Watermark { writer, due: written, written };
+        cx.send(to, Frame::Extension(Extension::MapSkipped { is_direct: true }));
+        cx.send(to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
+    }
+}
+
+/// Whether the member has stopped acknowledging what this node sends.
+pub(super) fn is_silent(cx: &Cx<'_>, member: SocketPeer) -> bool {
+    let paths = &cx.transport.paths;
+    !paths.is_answering(member) && paths.stats(member).is_some_and(|it| it.sent_packets > 0)
+}
+
+fn is_behind(cx: &Cx<'_>, member: SocketPeer) -> bool {
+    let paths = &cx.transport.paths;
+    paths.is_delayed(member, Class::Plain, LONG_QUEUE, LONG_WAIT)
+        || paths.is_stuck(member, LONG_QUEUE)
+}
