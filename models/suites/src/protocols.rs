@@ -6,6 +6,8 @@ mod ages;
 mod assignment;
 mod averaging;
 mod broadcast_stack;
+mod collected;
+mod collecting;
 mod currency;
 mod cyclon;
 mod departure;
@@ -51,6 +53,8 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Transport paths", path::suites()),
         ("Message stability", stability::suites()),
         ("Assigned parents", assignment::suites()),
+        ("Collecting", collecting::suites()),
+        ("Collected broadcasts", collected::suites()),
         ("Delivery confirmation", reach::suites()),
         ("Neighbour management", neighbors::suites()),
         ("Random walks", random_walk::suites()),

@@ -7,6 +7,7 @@ mod adoption;
 mod ages;
 mod averaging;
 mod broadcast_stack;
+mod collecting;
 mod currency;
 mod cyclon;
 mod departure;
@@ -85,6 +86,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     departure::BUGS,
     ages::BUGS,
     replacement::BUGS,
+    collecting::BUGS,
 ];
 
 const COUNT: usize = {

@@ -79,6 +79,10 @@ pub(super) fn suites() -> Vec<Suite> {
     let insisting_about =
         "the map: a replica insists on a comparison with one that has seen fewer writes";
     let abandoned_about = "the map: a replica abandons a pass at any time";
+    let outsider_about = "the map: a write that lingers is mailed to a member that gets no batches, without \
+                          anti-entropy";
+    let uncollected_about = "the map: two nodes write the same key at any time; one write lingers, and its \
+                             batch is lost";
     let (mail, rumor) = (Spread::Mail { fanout: 1 }, Spread::Rumor { fanout: 1 });
     vec![
         Suite::new("map-conflict-2", conflict_about, conflict::<Machine>).with_bugs(
@@ -153,6 +157,9 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("map-insisting-2", insisting_about, insisting::<Machine>)
             .with_bugs(insisting::<Seeded>, &[("answers_with_an_ordinary_digest", COMPARED)]),
         Suite::new("map-abandoned-2", abandoned_about, abandoned),
+        Suite::new("map-outsider-2", outsider_about, outsider::<Machine>)
+            .with_bugs(outsider::<Seeded>, &[("withholds_from_all_members", CONVERGED)]),
+        Suite::new("map-uncollected-2", uncollected_about, uncollected),
         Suite::new("map-rumor-3", spread_about("rumour mongering"), move || spreading(rumor)),
     ]
 }
@@ -432,5 +439,19 @@ fn abandoned() -> Case<Host<Machine>, ()> {
     case.properties.retain(|property| property.name == KEPT);
     case.setting.requests =
         vec![(ModelPeer(0), Request::Progress), (ModelPeer(0), Request::Abandon)];
+    case
+}
+
+fn outsider<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let mut case = case(&[Disk::blank(), Disk::blank()], &settings(), &[KEPT, CONVERGED]);
+    case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
+    case.setting.requests = vec![(ModelPeer(0), Request::WriteFor(put("a"), vec![ModelPeer(1)]))];
+    case
+}
+
+fn uncollected() -> Case<Host<Machine>, ()> {
+    let mut case = case(&[Disk::blank(), Disk::blank()], &settings(), ALL);
+    case.setting.requests = requests([(1, delete("a"))]);
+    case.setting.requests.push((ModelPeer(0), Request::WriteFor(put("a"), Vec::new())));
     case
 }

@@ -165,8 +165,9 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The state machines that a node runs outside its main protocol stack. Each entry names the file
 /// that defines a machine's requests, and the suite files that must make those requests.
-const HOSTED: [(&str, &[&str]); 15] = [
+const HOSTED: [(&str, &[&str]); 16] = [
     ("ages.rs", &["ages.rs"]),
+    ("collecting.rs", &["collecting.rs"]),
     ("currency/interface.rs", &["currency.rs", "currency/host.rs"]),
     ("currency/synchronization.rs", &["currency/synchronization.rs"]),
     ("departure.rs", &["departure.rs"]),

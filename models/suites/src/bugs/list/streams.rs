@@ -12,6 +12,7 @@ const REPORTING: &str = "protocols/streams/reporting.rs";
 const DELIVERING: &str = "protocols/streams/delivering.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
 const ASSIGNMENT: &str = "protocols/streams/assignment.rs";
+const COLLECTED: &str = "protocols/streams/collected.rs";
 const FLOW_CONTROL: &str = "protocols/streams/flow_control.rs";
 
 pub(super) const BUGS: &[Bug] = &[
@@ -120,6 +121,13 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "a child acknowledges all segments before it moves",
         file: ASSIGNMENT,
         right: "self.streams[OWN].copied = next;",
+        wrong: "",
+    },
+    Bug {
+        name: "waits_for_the_next_batch",
+        thought: "a later batch or a digest reveals each gap in time",
+        file: COLLECTED,
+        right: "self.move_to(context, slot, stream.origin);",
         wrong: "",
     },
 ];

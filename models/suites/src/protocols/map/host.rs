@@ -176,7 +176,7 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
         let notices = self.step(context, |map, context| map.on_request(context, recast(&request)));
         let (dot, replica) = (before.next_dot(), before.replica());
         let (key, is_delete, stamp) = match request {
-            Request::Write(write) if before.check(&write).is_ok() => {
+            Request::Write(write) | Request::WriteFor(write, _) if before.check(&write).is_ok() => {
                 let stamp = match notices.first() {
                     Some(Notice::Changed { new: Some(entry), .. }) => entry.stamp(),
                     _ => 0,
