@@ -5,11 +5,13 @@ use std::process::Command;
 use serde_json::Value;
 
 /// The mechanisms that only heavy traffic or churn brings into play, and their checks.
-const MECHANISMS: [&str; 9] = [
+const MECHANISMS: [&str; 11] = [
     "restarts under a new name",
     "members checked for availability",
     "runs of datagrams joined",
     "broadcast trees planned",
+    "updates collected for others",
+    "updates that went round their collector",
     "members skipped by a batch of writes",
     "replicas that began to lag",
     "marks of lagging replicas checked",

@@ -14,6 +14,7 @@ pub(super) mod driver;
 pub(super) mod enumeration;
 mod hosted;
 mod isolation;
+mod lingering;
 mod map;
 mod mtu;
 mod outages;
@@ -75,7 +76,7 @@ impl Scenario {
     /// Generates the scenario for this random seed.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
-        Self::draw_settings_and_steps(seed).with_mtus().with_random_driver()
+        Self::draw_settings_and_steps(seed).with_linger().with_mtus().with_random_driver()
     }
 
     fn draw_settings_and_steps(seed: u64) -> Self {
@@ -129,7 +130,8 @@ impl Scenario {
             let at = draw.uniform_time(span + 15_000);
             draw.step(at, |it| Action::Send(it.confirmed_message()));
         }
-        if draw.one_in(2) {
+        let uses_map = draw.one_in(2);
+        if uses_map {
             draw.use_map(span + 15_000);
         }
         if draw.one_in(2) && !is_overlay {
@@ -157,6 +159,9 @@ impl Scenario {
             draw.use_placement();
         }
         draw.scenario.config.skip_lagging = !is_overlay && draw.one_in(4);
+        if draw.scenario.lingers() {
+            draw.announce(uses_map);
+        }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }

@@ -62,6 +62,8 @@ pub struct Scenario {
     /// Whether a burst of publications is spread over time, instead of being published at once.
     /// This exercises the node's pacing of outgoing messages.
     pub(super) trickles: bool,
+    /// Whether the nodes with odd numbers do not [linger](Self::linger), although the others do.
+    pub(super) has_prompt_nodes: bool,
     /// The number of zones. Node `i` is in zone `i % zones`, and zone 0 has no name.
     pub(super) zones: usize,
     /// The settings of shard placement; `None` if the scenario does not use it.
@@ -260,6 +262,7 @@ impl Scenario {
             prefers_gaps: false,
             mixes_topics: false,
             trickles: false,
+            has_prompt_nodes: false,
             mtu_lifetime: None,
             zones: 1,
             sharding: None,
@@ -454,6 +457,8 @@ impl fmt::Display for Scenario {
                 config.member_retention.is_some(),
                 format!("member_retention: {:?}", config.member_retention.unwrap_or_default()),
             ),
+            (config.linger != usual.linger, format!("linger: {:?}", config.linger)),
+            (self.has_prompt_nodes, "the nodes with odd numbers do not linger".into()),
             (config.replace_crashed, "replace_crashed".into()),
             (config.skip_history, "skip_history".into()),
             (config.skip_lagging, "skip_lagging".into()),

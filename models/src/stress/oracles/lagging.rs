@@ -55,6 +55,8 @@ struct Writer {
 
 #[derive(Clone, Copy, Default)]
 struct Link {
+    /// When the first datagram of any length has arrived.
+    opened_at: Option<Duration>,
     /// When the latest lost datagram was sent.
     lost_at: Duration,
     /// The longest delay so far, beyond the latency of the network.
@@ -70,11 +72,12 @@ impl LagOracle {
         length: usize,
         arrival: Option<Duration>,
     ) {
+        let link = self.links.entry(path).or_default();
+        link.opened_at = link.opened_at.or(arrival);
         let on_time = cluster.now + cluster.scenario.latency;
         if length > SHORT || arrival == Some(on_time) {
             return;
         }
-        let link = self.links.entry(path).or_default();
         match arrival {
             Some(at) => link.delay = link.delay.max(at - on_time),
             None => link.lost_at = cluster.now,
@@ -156,7 +159,10 @@ impl LagOracle {
             Some(*count).filter(|it| *it > first && self.is_witness(cluster, by, *witness, since))
         });
         let due = witnessed.max()?;
-        let is_polled = is_connected(cluster, by, pid, since)
+        // A poll needs a session, and so an answer to the writer's handshake.
+        let has_session = self.link(pid, by).opened_at.is_some_and(|at| at < polled_at - interval);
+        let is_polled = has_session
+            && is_connected(cluster, by, pid, since)
             && self.link(by, pid).lost_at < polled_at - interval;
         if !is_polled {
             return None;

@@ -60,6 +60,7 @@ impl ClusterSim<'_> {
         let mut config = self.cluster.scenario.config.clone();
         config.name = self.cluster.scenario.name(node);
         config.mtu_discovery = Some(self.cluster.scenario.discovers_mtu(node));
+        config.linger = self.cluster.scenario.linger(node);
         config.zone = "z".repeat(node % self.cluster.scenario.zones);
         if self.cluster.scenario.steps.iter().any(|step| step.action == Action::Collect) {
             config.tags.insert(ZONE.into(), zone(node));
@@ -311,6 +312,9 @@ impl ClusterSim<'_> {
         self.cluster.coverage.add(Counter::JoinedRuns, used.joined_runs);
         self.cluster.coverage.add(Counter::PlannedTrees, used.planned_trees);
         self.cluster.coverage.add(Counter::SkippedMembers, used.skipped_members);
+        self.cluster.coverage.add(Counter::Lingered, used.lingering_updates);
+        self.cluster.coverage.add(Counter::CollectedUpdates, used.collected_updates);
+        self.cluster.coverage.add(Counter::OverdueUpdates, used.overdue_updates);
         let has_awaited_replica = self.cluster.processes[pid].has_awaited_replica;
         self.cluster.coverage.add(Counter::AwaitedReplica, has_awaited_replica.into());
         let map = self.cluster.processes[pid].endpoint.map_status();

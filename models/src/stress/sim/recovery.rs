@@ -254,7 +254,8 @@ impl ClusterSim<'_> {
             0,
             Writes { key: 1, count: 1, bytes: Some(4), confirmation: None },
         );
-        self.run_until(self.cluster.now + self.cluster.scenario.config.gossip_interval)?;
+        let config = &self.cluster.scenario.config;
+        self.run_until(self.cluster.now + config.linger + config.gossip_interval)?;
         self.start_node(node, false)?;
         self.wait_for_agreement(limit)?;
         let cost = convergence::repair_bytes(&self.cluster) - before;
@@ -264,13 +265,14 @@ impl ClusterSim<'_> {
     /// Waits until the writer (node 0) has noticed the crash, so that only the crashed node misses
     /// the next write.
     ///
-    /// This is needed if the batch limit is tiny, because even one short write is then relayed
-    /// through other members. If the writer chose the crashed node as a relay, the members behind
+    /// This is needed if the writer lingers, or if the batch limit is tiny. Even one short write is then
+    /// relayed through other members. If the writer chose the crashed node as a relay, the members behind
     /// that relay would miss the write too.
     fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
         let (id, end) = (self.cluster.processes[crashed].id(), self.cluster.now + limit);
         let config = &self.cluster.scenario.config;
-        let is_routed = config.limits.batch < 1024 && self.cluster.scenario.has_relays();
+        let is_bulk = config.limits.batch < 1024 && self.cluster.scenario.has_relays();
+        let is_routed = is_bulk || !config.linger.is_zero();
         while is_routed
             && self.cluster.now < end
             && let Some(writer) = self.cluster.running(0)
