@@ -457,6 +457,14 @@ fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) -> Result<()> {
         config.stall_timeout <= longest,
         "--stall-timeout exceeds {MAX_STALL_INTERVALS} gossip intervals; give at most {longest:?}, or a longer --gossip-interval"
     );
+
+    let linger = flags.linger.or(file.linger).unwrap_or(config.linger);
+    let longest = config.gossip_interval;
+    ensure!(
+        linger <= longest,
+        "--linger exceeds the gossip interval; give at most {longest:?}, or a longer --gossip-interval"
+    );
+    config.linger = linger;
     Ok(())
 }
 

@@ -60,6 +60,7 @@ fn defaults(settings: &Settings) -> Value {
         "join": [],
         "label": config.label,
         "lag_allowance": config.lag_allowance,
+        "linger": in_seconds(config.linger),
         "loss": 0,
         "map_capacity": config.map_capacity,
         "margin": config.fanout_margin,

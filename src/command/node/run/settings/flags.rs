@@ -140,6 +140,17 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::pacing::file", serialize_with = "seconds")]
     pub(super) pacing_interval: Option<Duration>,
+    /// How long this node's broadcasts and map writes may wait for those of other members, up to --gossip-interval [default: 0]
+    ///
+    /// Set it if many members each send a little, such as their load every second. Their updates then share datagrams. 100ms is a good start.
+    #[arg(long, value_name = "TIME", value_parser = readers::duration_or_zero::flag)]
+    #[arg(help_heading = NODE, hide_short_help = true)]
+    #[serde(
+        default,
+        deserialize_with = "readers::duration_or_zero::file",
+        serialize_with = "seconds"
+    )]
+    pub(super) linger: Option<Duration>,
     /// Skip the broadcasts that were sent before this node joined
     ///
     /// By default, a new node receives the earlier broadcasts that other members still store.

@@ -47,10 +47,12 @@ readers! {
     size_or_zero(text) -> u64 { if text == "0" { Ok(0) } else { parse::size(text) } }
     duration(text) -> Duration { parse::duration(text) }
     interval(text) -> Duration { parse::interval(text) }
+    duration_or_zero(text) -> Duration {
+        if ["0", "0s", "0ms"].contains(&text) { Ok(Duration::ZERO) } else { parse::duration(text) }
+    }
     pacing(text) -> Duration {
-        let off = ["0", "0s", "0ms"].contains(&text).then_some(Duration::ZERO);
-        let time = parse::duration(text).ok().filter(|it| *it <= Duration::from_secs(1));
-        off.or(time).ok_or_else(|| "give a time from 1ms to 1s, or 0".into())
+        let time = duration_or_zero::flag(text).ok().filter(|it| *it <= Duration::from_secs(1));
+        time.ok_or_else(|| "give a time from 1ms to 1s, or 0".into())
     }
     loss(text) -> u32 { whole(0..=90, text) }
 }
