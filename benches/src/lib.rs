@@ -4,6 +4,7 @@
 //! protocols with those of other crates.
 #![forbid(unsafe_code)]
 
+pub mod announcing;
 mod arrivals;
 pub mod grid;
 mod identity;

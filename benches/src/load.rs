@@ -16,7 +16,7 @@ use crate::workloads::{LOCAL, message};
 /// The length of a message.
 pub const LENGTH: usize = 1000;
 
-const ZONES: usize = 3;
+pub(crate) const ZONES: usize = 3;
 const TOPIC: &str = "load";
 pub(crate) const UPLINK: Bottleneck = Bottleneck { rate: 100e6, queue: Duration::from_millis(50) };
 

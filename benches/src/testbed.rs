@@ -4,7 +4,7 @@
 //! not rely on the nodes' metrics.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
@@ -13,8 +13,9 @@ use rand::{RngExt, SeedableRng};
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::cluster::gauges::Stats;
-use rumormill_core::cluster::map::{Write, WriteError};
-use rumormill_core::cluster::{Config, Endpoint, Event, Warning};
+use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
+use rumormill_core::cluster::{Config, Endpoint, Event, Requirement, Warning, topics};
+use rumormill_core::reach::Outcome;
 use rumormill_core::stacks::standard;
 use rumormill_core::wire::{Label, decode_frame};
 
@@ -22,6 +23,9 @@ use crate::Identity;
 
 /// The headers of IPv4 and UDP.
 const HEADERS: usize = 28;
+
+/// The topic, the tag, and the prefix of the map's keys that carry [announcements](Testbed::announcement).
+pub const ANNOUNCEMENTS: &str = "load";
 
 /// The network between the nodes.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +42,8 @@ pub struct Network {
     pub uplink: Option<Bottleneck>,
     /// The longest packet that reaches node 0.
     pub mtu: Option<usize>,
+    /// The pairs of sender and receiver between which no datagram passes.
+    pub blocked: BTreeSet<(usize, usize)>,
 }
 
 /// What is wrong with the network of one node.
@@ -83,9 +89,13 @@ pub struct Record {
     pub missed: u64,
     /// The time from `broadcast` to each delivery.
     pub latencies: Vec<Duration>,
+    /// The broadcasts and announcements that have reached the [observed](Testbed::observe) nodes.
+    pub deliveries: Vec<Delivery>,
+    /// The broadcasts and writes whose confirmation has succeeded.
+    pub confirmed: u64,
     /// The datagrams that were sent.
     pub datagrams: u64,
-    /// The datagrams that were lost at random, or exceeded the MTU.
+    /// The datagrams that were lost at random, were blocked, or exceeded the MTU.
     pub lost: u64,
     /// The bytes of the sent datagrams, with the headers of IPv4 and UDP.
     pub bytes: u64,
@@ -117,6 +127,19 @@ impl Record {
         let rank = ((self.latencies.len() - 1) as f64 * share).ceil() as usize;
         *self.latencies.select_nth_unstable(rank).1
     }
+}
+
+/// The arrival of a broadcast or an announcement at one node.
+#[derive(Clone, Copy, Debug)]
+pub struct Delivery {
+    /// The node that has sent it.
+    pub origin: usize,
+    /// The node that it has reached.
+    pub receiver: usize,
+    /// When the origin accepted it.
+    pub sent_at: Duration,
+    /// How long it took.
+    pub latency: Duration,
 }
 
 /// One input of a node: its time, and the received datagram with its source address. A wake-up by a
@@ -152,6 +175,12 @@ struct Node {
     sent: Vec<Duration>,
     /// For each origin: the next expected sequence number, and the number of delivered messages.
     received: Vec<(u32, u32)>,
+    /// When the node made each of its announcements.
+    announced: Vec<Duration>,
+    /// For each origin, the number of announcements that have arrived.
+    arrived: BTreeMap<usize, usize>,
+    /// The watch of the announcements, if the node is observed.
+    watch: Option<WatchId>,
     /// The time that the application takes to process an event.
     reading_time: Duration,
     /// When the application is ready for its next event.
@@ -241,6 +270,9 @@ impl Testbed {
             outbox: VecDeque::new(),
             sent: Vec::new(),
             received: Vec::new(),
+            announced: Vec::new(),
+            arrived: BTreeMap::new(),
+            watch: None,
             reading_time: Duration::ZERO,
             reads_at: Duration::ZERO,
             captured: None,
@@ -278,6 +310,17 @@ impl Testbed {
         self.turn(node);
     }
 
+    /// Broadcasts a message that all members should confirm.
+    ///
+    /// # Panics
+    /// If the node refuses the message.
+    pub fn send_confirmed(&mut self, node: usize, payload: Bytes) {
+        let Node { endpoint, sent, .. } = &mut self.nodes[node];
+        endpoint.send(self.now, payload, &Requirement::default()).expect("the node has capacity");
+        sent.push(self.now);
+        self.turn(node);
+    }
+
     /// Writes to the map of a node. Time passes while the node applies backpressure.
     ///
     /// # Panics
@@ -291,6 +334,19 @@ impl Testbed {
             }
         }
         self.turn(node);
+    }
+
+    /// Returns the text of a node's next announcement, which the caller must send at once. The text has this
+    /// length, which must be at least 16 bytes.
+    pub fn announcement(&mut self, node: usize, length: usize) -> String {
+        let number = self.nodes[node].announced.len();
+        self.nodes[node].announced.push(self.now);
+        format!("{node:08}{number:08}{}", "x".repeat(length - 16))
+    }
+
+    /// From now on, records the [deliveries](Record::deliveries) at this node.
+    pub fn observe(&mut self, node: usize) {
+        self.nodes[node].watch = Some(self.nodes[node].endpoint.map_watch(ANNOUNCEMENTS));
     }
 
     /// Whether the replicas of the running nodes are equal.
@@ -420,6 +476,7 @@ impl Testbed {
             it.sent.push(now);
         }
         self.read(node);
+        self.read_announcements(node);
         while let Some(transmit) = self.nodes[node].endpoint.poll_transmit(1) {
             let (to, bytes) = (node_at(transmit.destination), transmit.contents.to_vec());
             if let Some(at) = self.arrival(node, to, bytes.len() + HEADERS) {
@@ -445,18 +502,60 @@ impl Testbed {
                     let origin = node_at(from.address());
                     self.advance(node, origin, sequence, sequence).1 += 1;
                     self.record.delivered += 1;
-                    self.record
-                        .latencies
-                        .push(self.now - self.nodes[origin].sent[sequence as usize]);
+                    let sent_at = self.nodes[origin].sent[sequence as usize];
+                    self.record.latencies.push(self.now - sent_at);
+                    self.record_delivery(origin, node, sent_at);
                 }
                 Event::Missed { from, first, last, .. } => {
                     self.advance(node, node_at(from.address()), first, last);
                     self.record.missed += last - first + 1;
                 }
+                Event::Outcome { outcome: Outcome::Met(_), .. }
+                | Event::WriteOutcome { outcome: Outcome::Met(_), .. } => {
+                    self.record.confirmed += 1
+                }
+                Event::Updated(member) => {
+                    if let Some(text) = member.tag(ANNOUNCEMENTS) {
+                        self.on_announcement(node, text.as_bytes());
+                    }
+                }
                 Event::Warning(warning) => self.record.warnings.push(warning),
                 Event::Stats { stats, .. } => self.record.stats.push(*stats),
                 _ => {}
             }
+        }
+    }
+
+    fn read_announcements(&mut self, node: usize) {
+        let Some(watch) = self.nodes[node].watch else { return };
+        while let Some(change) = self.nodes[node].endpoint.poll_watch(watch) {
+            if let Change::Put(item) = change {
+                self.on_announcement(node, &item.value());
+            }
+        }
+        while let Some(id) = self.nodes[node].endpoint.poll_readable() {
+            while let Some(delivery) = self.nodes[node].endpoint.poll_subscription(self.now, id) {
+                if let topics::Delivery::Message { payload, .. } = delivery {
+                    self.on_announcement(node, &payload);
+                }
+            }
+        }
+    }
+
+    /// An announcement also delivers the earlier ones that it replaces.
+    fn on_announcement(&mut self, node: usize, text: &[u8]) {
+        let decimal = |digits| String::from_utf8_lossy(digits).parse().expect("a number");
+        let [origin, latest]: [usize; 2] = [&text[..8], &text[8..16]].map(decimal);
+        let first = self.nodes[node].arrived.insert(origin, latest + 1).unwrap_or(0);
+        for number in first..=latest {
+            self.record_delivery(origin, node, self.nodes[origin].announced[number]);
+        }
+    }
+
+    fn record_delivery(&mut self, origin: usize, receiver: usize, sent_at: Duration) {
+        if origin != receiver && self.nodes[receiver].watch.is_some() {
+            let latency = self.now - sent_at;
+            self.record.deliveries.push(Delivery { origin, receiver, sent_at, latency });
         }
     }
 
@@ -470,7 +569,7 @@ impl Testbed {
 
     /// When a packet that is sent now arrives; `None` if the network drops it.
     fn arrival(&mut self, from: usize, to: usize, size: usize) -> Option<Duration> {
-        let Network { delay, jitter, loss, bottleneck, uplink, mtu } = self.network;
+        let Network { delay, jitter, loss, bottleneck, uplink, mtu, .. } = self.network;
         let impairment = self.nodes[to].impairment;
         let loss = loss.max(impairment.loss).max(self.nodes[from].impairment.loss);
         self.record.datagrams += 1;
@@ -480,7 +579,11 @@ impl Testbed {
             *self.record.links.entry((from, to)).or_default() += size as u64;
             leaves = link.pass(&mut self.nodes[from].uplink_idle_at, leaves, size)?;
         }
-        if self.random.random_bool(loss) || to == 0 && mtu.is_some_and(|mtu| size > mtu) {
+        let is_too_long = to == 0 && mtu.is_some_and(|mtu| size > mtu);
+        if self.random.random_bool(loss)
+            || is_too_long
+            || self.network.blocked.contains(&(from, to))
+        {
             self.record.lost += 1;
             return None;
         }

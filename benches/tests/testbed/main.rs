@@ -8,6 +8,7 @@ mod currency;
 mod degraded;
 mod idle;
 mod lagging;
+mod lingering;
 mod load;
 mod map;
 mod origins;

@@ -65,6 +65,6 @@ fn best_throughput<R: Replica>(interval: Duration) -> Result<f64> {
 }
 
 /// Runs on a runtime of its own, whose end stops the nodes.
-fn run<R: Replica, T>(measurement: impl Future<Output = Result<T>>) -> Result<T> {
+pub fn run<R: Replica, T>(measurement: impl Future<Output = Result<T>>) -> Result<T> {
     Runtime::new()?.block_on(measurement).context(R::NAME)
 }

@@ -26,7 +26,7 @@ pub struct Filled {
 }
 
 pub async fn measure<R: Replica>(interval: Duration) -> Result<Filled> {
-    let nodes = replica::cluster::<R>(interval).await?;
+    let nodes = replica::cluster::<R>(NODES, interval.into()).await?;
     for (number, node) in (0..KEYS).zip(nodes.iter().cycle()) {
         node.put(number).await?;
     }
@@ -38,7 +38,7 @@ pub async fn measure<R: Replica>(interval: Duration) -> Result<Filled> {
     let after = Traffic::until_now()?;
 
     let start = Instant::now();
-    let new = [R::start(interval, Some(nodes[0].address())).await?];
+    let new = [R::start(interval.into(), Some(nodes[0].address())).await?];
     replica::converge(&new, KEYS).await?;
     let fill = start.elapsed();
     replica::verify(&new, KEYS).await?;

@@ -2,6 +2,7 @@
 //!
 //! The contestants do not do the same work: see `README.md`.
 
+mod announce;
 mod compare;
 mod copy;
 mod entry;
@@ -16,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
-const USAGE: &str = "usage: map [--interval MILLISECONDS] | map copy [KEYS]";
+const USAGE: &str = "usage: map [--interval MILLISECONDS] | map announce [NODES] | map copy [KEYS]";
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -24,10 +25,13 @@ fn main() -> Result<()> {
     match arguments[..] {
         [] => isolate(["compare", "500"]),
         ["--interval", interval] => isolate(["compare", interval]),
+        ["announce"] => isolate(["announcements", "100"]),
+        ["announce", nodes] => isolate(["announcements", nodes]),
         ["copy"] => isolate(["copies", "1000000"]),
         ["copy", keys] => isolate(["copies", keys]),
         // Internal subcommands, with which the benchmark starts its own processes.
         ["compare", interval] => compare::print(Duration::from_millis(positive(interval)? as u64)),
+        ["announcements", nodes] => announce::print(positive(nodes)?),
         ["copies", keys] => copy::print(positive(keys)?),
         ["source", keys] => copy::node::source(positive(keys)?, None),
         ["source", keys, data_dir] => copy::node::source(positive(keys)?, Some(data_dir)),

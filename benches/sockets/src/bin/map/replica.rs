@@ -20,39 +20,56 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 const POLL: Duration = Duration::from_millis(2);
 
+/// The timing of a node. Only rumormill can linger.
+#[derive(Clone, Copy)]
+pub struct Timing {
+    pub interval: Duration,
+    pub linger: Duration,
+}
+
+impl From<Duration> for Timing {
+    fn from(interval: Duration) -> Self {
+        Self { interval, linger: Duration::ZERO }
+    }
+}
+
 /// A handle of a node. The node runs until its runtime ends.
 pub trait Replica: Clone + Send + Sync + 'static {
     const NAME: &str;
 
-    async fn start(interval: Duration, seed: Option<SocketAddr>) -> Result<Self>;
+    async fn start(timing: Timing, seed: Option<SocketAddr>) -> Result<Self>;
 
     fn address(&self) -> SocketAddr;
 
     /// The number of live members, including this node.
     async fn members(&self) -> usize;
 
+    fn set(&self, key: String, value: String) -> impl Future<Output = Result<()>> + Send;
+
     /// Writes the [entry] with this number.
-    fn put(&self, number: usize) -> impl Future<Output = Result<()>> + Send;
+    fn put(&self, number: usize) -> impl Future<Output = Result<()>> + Send {
+        self.set(entry::key(number), entry::value(number))
+    }
 
     /// The number of keys, without a scan.
     async fn keys(&self) -> usize;
 
-    /// Calls `arrived` with each key that the node gets or writes from now on.
-    async fn watch(&self, arrived: impl Fn(&str) + Send + Sync + 'static);
+    /// Calls `arrived` with each key and value that the node gets or writes from now on.
+    async fn watch(&self, arrived: impl Fn(&str, &[u8]) + Send + Sync + 'static);
 
     /// Counts the keys and values that satisfy `predicate`.
     async fn count(&self, predicate: fn(&str, &[u8]) -> bool) -> usize;
 }
 
 /// Starts the nodes, out of phase as on separate hosts, and waits until each lists all.
-pub async fn cluster<R: Replica>(interval: Duration) -> Result<Vec<R>> {
+pub async fn cluster<R: Replica>(size: usize, timing: Timing) -> Result<Vec<R>> {
     let mut nodes = Vec::new();
-    for _ in 0..NODES {
-        nodes.push(R::start(interval, nodes.first().map(R::address)).await?);
-        sleep(interval / NODES as u32).await;
+    for _ in 0..size {
+        nodes.push(R::start(timing, nodes.first().map(R::address)).await?);
+        sleep(timing.interval / size as u32).await;
     }
     for node in &nodes {
-        until(async || node.members().await == NODES).await.context("no cluster forms")?;
+        until(async || node.members().await == size).await.context("no cluster forms")?;
     }
     Ok(nodes)
 }

@@ -42,11 +42,11 @@ impl Write {
 
 /// The median and the 99th percentile of the time until the watchers of all nodes have a write.
 pub async fn latency<R: Replica>(interval: Duration) -> Result<[Duration; 2]> {
-    let nodes = replica::cluster::<R>(interval).await?;
+    let nodes = replica::cluster::<R>(NODES, interval.into()).await?;
     let writes: Arc<[Write]> = (0..LOW_RATE * SECONDS).map(|_| Write::default()).collect();
     for (place, node) in nodes.iter().enumerate() {
         let writes = Arc::clone(&writes);
-        node.watch(move |key| writes[entry::number(key).expect("it was written")].arrive(place))
+        node.watch(move |key, _| writes[entry::number(key).expect("it was written")].arrive(place))
             .await;
     }
     let log = Arc::clone(&writes);
@@ -64,7 +64,7 @@ pub async fn latency<R: Replica>(interval: Duration) -> Result<[Duration; 2]> {
 /// Offers `rate` writes per second, and returns the rate achieved, timed until all nodes have all
 /// writes.
 pub async fn throughput<R: Replica>(interval: Duration, rate: usize) -> Result<f64> {
-    let nodes = replica::cluster::<R>(interval).await?;
+    let nodes = replica::cluster::<R>(NODES, interval.into()).await?;
     let start = Instant::now();
     let written = offer(&nodes, rate, drop).await?;
     replica::converge(&nodes, written).await?;

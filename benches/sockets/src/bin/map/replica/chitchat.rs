@@ -11,8 +11,7 @@ use chitchat::{
     spawn_chitchat,
 };
 
-use super::Replica;
-use crate::entry;
+use super::{Replica, Timing};
 
 #[derive(Clone)]
 pub struct Chitchat(Arc<ChitchatHandle>);
@@ -27,13 +26,13 @@ impl Chitchat {
 impl Replica for Chitchat {
     const NAME: &str = "chitchat";
 
-    async fn start(interval: Duration, seed: Option<SocketAddr>) -> Result<Self> {
+    async fn start(timing: Timing, seed: Option<SocketAddr>) -> Result<Self> {
         // A node must know its port before it binds.
         let address = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
         let config = ChitchatConfig {
             chitchat_id: ChitchatId::new(address.port().to_string(), 0, address),
             cluster_id: "chitchat".into(),
-            gossip_interval: interval,
+            gossip_interval: timing.interval,
             listen_addr: address,
             seed_nodes: seed.iter().map(SocketAddr::to_string).collect(),
             failure_detector_config: FailureDetectorConfig::default(),
@@ -54,8 +53,7 @@ impl Replica for Chitchat {
         self.0.with_chitchat(|node| node.live_nodes().count()).await
     }
 
-    async fn put(&self, number: usize) -> Result<()> {
-        let (key, value) = (entry::key(number), entry::value(number));
+    async fn set(&self, key: String, value: String) -> Result<()> {
         self.0.with_chitchat(|node| node.self_node_state().set(&key, &value)).await;
         Ok(())
     }
@@ -65,9 +63,12 @@ impl Replica for Chitchat {
         self.sum(|state| state.max_version() as usize).await
     }
 
-    async fn watch(&self, arrived: impl Fn(&str) + Send + Sync + 'static) {
+    async fn watch(&self, arrived: impl Fn(&str, &[u8]) + Send + Sync + 'static) {
         let node = self.0.chitchat();
-        node.lock().await.subscribe_event("", move |event| arrived(event.key)).forever();
+        node.lock()
+            .await
+            .subscribe_event("", move |event| arrived(event.key, event.value.as_bytes()))
+            .forever();
     }
 
     async fn count(&self, predicate: fn(&str, &[u8]) -> bool) -> usize {

@@ -1,15 +1,13 @@
 //! A `Cluster` with its map.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use anyhow::Result;
 use rumormill::cluster::map::Change;
 use rumormill::cluster::{Cluster, ClusterBuilder, Config};
 use rumormill::node::Key;
 
-use super::Replica;
-use crate::entry;
+use super::{Replica, Timing};
 
 /// Builds a node with encryption. The key is fixed, so that separate processes have the same one.
 pub fn encrypted() -> ClusterBuilder {
@@ -19,9 +17,10 @@ pub fn encrypted() -> ClusterBuilder {
 impl Replica for Cluster {
     const NAME: &str = "rumormill";
 
-    async fn start(interval: Duration, seed: Option<SocketAddr>) -> Result<Self> {
+    async fn start(timing: Timing, seed: Option<SocketAddr>) -> Result<Self> {
         let mut config = Config::default();
-        config.gossip_interval = interval;
+        config.gossip_interval = timing.interval;
+        config.linger = timing.linger;
         Ok(encrypted().config(config).seeds(seed).join().await?)
     }
 
@@ -33,20 +32,20 @@ impl Replica for Cluster {
         self.members().len()
     }
 
-    async fn put(&self, number: usize) -> Result<()> {
-        Ok(self.map().put(entry::key(number), entry::value(number)).await?)
+    async fn set(&self, key: String, value: String) -> Result<()> {
+        Ok(self.map().put(key, value).await?)
     }
 
     async fn keys(&self) -> usize {
         self.map().status().keys as usize
     }
 
-    async fn watch(&self, arrived: impl Fn(&str) + Send + Sync + 'static) {
+    async fn watch(&self, arrived: impl Fn(&str, &[u8]) + Send + Sync + 'static) {
         let mut changes = self.map().watch("");
         tokio::spawn(async move {
             while let Some(change) = changes.next().await {
                 if let Change::Put(item) = change {
-                    arrived(item.key());
+                    arrived(item.key(), &item.value());
                 }
             }
         });
