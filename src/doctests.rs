@@ -13,6 +13,7 @@ pages! {
     Library: "docs/library.md",
     Embedding: "docs/embedding.md",
     Map: "docs/map.md",
+    Linger: "docs/linger.md",
     Topics: "docs/topics.md",
     Queries: "docs/queries.md",
     Gauges: "docs/gauges.md",
