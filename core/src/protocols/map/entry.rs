@@ -140,7 +140,7 @@ pub struct Entry {
 
 impl Entry {
     /// Encodes a write, which must be valid.
-    pub(super) fn new(write: &Write, stamp: u64, dot: Dot, replaces: Option<Dot>) -> Self {
+    pub(crate) fn new(write: &Write, stamp: u64, dot: Dot, replaces: Option<Dot>) -> Self {
         let Write { key, value, owner, .. } = write;
         let flag = |flag, is_set| if is_set { flag } else { 0 };
         let mut bytes = Vec::with_capacity(write.size() as usize);
