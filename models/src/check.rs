@@ -4,6 +4,7 @@
 mod bounded;
 mod browse;
 pub(crate) mod calls;
+mod early;
 mod exact;
 mod exhaustive;
 mod histories;
@@ -13,12 +14,14 @@ mod page;
 mod report;
 mod rounds;
 mod sample;
+mod silence;
 mod simulate;
 pub(crate) mod start;
 #[cfg(feature = "stress")]
 mod stress;
 mod summary;
 mod timings;
+mod topology;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -32,6 +35,7 @@ pub use exact::Probabilities;
 pub use report::{CheckError, Counterexample};
 pub use summary::Summary;
 pub use timings::Timings;
+pub use topology::Topology;
 
 /// Items that only the command needs. They may change in any release.
 #[doc(hidden)]
@@ -47,6 +51,7 @@ use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;
 use start::Start;
 use summary::Covered;
+use topology::Overlay;
 
 /// A protocol with its requests, its properties and the faults that it must survive.
 ///
@@ -101,6 +106,9 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     bounds: Vec<Bound<X>>,
     calls: Calls<P, X>,
     hosting: Hosting,
+    overlay: Option<Overlay>,
+    /// The user's choice of `false_suspicions`, whose default depends on the topology.
+    chosen_suspicions: Option<bool>,
     rounds: Rounds,
     limits: Limits,
     cross_check: bool,
@@ -152,7 +160,10 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 recovers: false,
                 calls: 0,
                 lazy_views: false,
+                is_overlay: false,
             },
+            overlay: None,
+            chosen_suspicions: None,
             rounds: Rounds::default(),
             limits: Limits::default(),
             cross_check: false,
@@ -308,8 +319,12 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// For `explore`: whether the failure detector can report a running peer as `Down`, or a
     /// stopped peer as `Up`. If false, the detector reports only real starts and crashes, though it
     /// may report them late.
+    ///
+    /// A check with a [`topology`](Self::topology) has no failure detector by default. With `true`, any
+    /// neighbour can be removed from a view at any time, as if it had failed.
     pub fn false_suspicions(mut self, allowed: bool) -> Self {
         self.hosting.false_suspicions = allowed;
+        self.chosen_suspicions = Some(allowed);
         self
     }
 
@@ -389,7 +404,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 PropertyKind::Sometimes => cluster.nodes.len() == nodes && holds(cluster),
                 _ => cluster.nodes.is_empty() || holds(cluster),
             });
-            ClusterProperty { holds, ..*property }
+            ClusterProperty { holds, ..property.clone() }
         })
     }
 
@@ -426,10 +441,16 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             .specification
             .iter()
             .map(|_| title(LINEARIZABLE, PropertyKind::Always, false));
-        let checks_liveness = !matches!(covered, Covered::Walks(_));
-        let checked = self.properties.iter().filter(|it| checks_liveness || it.kind.is_safety());
+        let is_checked = |property: &&ClusterProperty<P, X>| match covered {
+            Covered::States(_) => true,
+            Covered::Walks(_) => property.kind.is_safety(),
+            #[cfg(feature = "stress")]
+            Covered::Runs { .. } => property.silenced.is_none(),
+        };
+        let (checked, unchecked): (Vec<_>, Vec<_>) = self.properties.iter().partition(is_checked);
         Summary {
-            titles: linearizable.chain(checked.map(ClusterProperty::title)).collect(),
+            titles: linearizable.chain(checked.into_iter().map(ClusterProperty::title)).collect(),
+            unchecked: unchecked.into_iter().map(|it| it.name).collect(),
             safety: self.safety_names().collect(),
             invariants: self.names(|kind| kind == PropertyKind::Always).collect(),
             fair: self.fair_names().collect(),

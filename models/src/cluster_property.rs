@@ -3,12 +3,14 @@
 //! The model checker and the stress test identify peers by different types. These properties are
 //! generic over the peer type, so both can check them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rumormill_core::{Callable, Peer, Protocol};
 
 use crate::ModelPeer;
 use crate::property::{Property, PropertyKind, title};
+use crate::simulate::Graph;
 use crate::world::{Application, Snapshot};
 
 /// A property that is written once for the model checker, for random runs and for the stress test.
@@ -35,8 +37,12 @@ pub struct ClusterProperty<P: Peer, X: Protocol<P>> {
     pub(crate) must_last: bool,
     /// Whether the property assumes a random scheduler, instead of any fair one.
     pub(crate) is_random: bool,
+    /// The messages that must cease, for an "eventually silent" property. Its `holds` is always true.
+    pub(crate) silenced: Option<MessageFilter<X::Message>>,
     pub(crate) holds: Predicate<P, X>,
 }
+
+type MessageFilter<M> = Arc<dyn Fn(&M) -> bool + Send + Sync>;
 
 type Predicate<P, X> = Arc<dyn Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync>;
 
@@ -47,7 +53,14 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
         kind: PropertyKind,
         holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self { name, kind, must_last: false, is_random: false, holds: Arc::new(holds) }
+        Self {
+            name,
+            kind,
+            must_last: false,
+            is_random: false,
+            silenced: None,
+            holds: Arc::new(holds),
+        }
     }
 
     /// Convergence: under fairness, the predicate becomes true and stays true, with probability 1.
@@ -66,6 +79,7 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
 
     pub(crate) fn title(&self) -> String {
         match self.is_random {
+            _ if self.silenced.is_some() => format!("eventually silent: {}", self.name),
             true => format!("eventually always, under random scheduling: {}", self.name),
             false => title(self.name, self.kind, self.must_last),
         }
@@ -96,6 +110,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, 
             let nodes = at.alive().map(|local| (local.node.me(), &local.node.protocol)).collect();
             ClusterState {
                 nodes,
+                views: Some(at.alive().map(|local| local.node.neighborhood.peers()).collect()),
                 requests: at.requests().collect(),
                 answers: Vec::new(),
                 waiting_calls: 0,
@@ -107,6 +122,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, 
 /// The running nodes at one moment, as a [`ClusterProperty`] sees them. There may be none.
 pub struct ClusterState<'a, P: Peer, X: Protocol<P>> {
     pub(crate) nodes: Vec<(P, &'a X)>,
+    /// The view of each of `nodes`; `None` if a member list keeps the views.
+    pub(crate) views: Option<Vec<&'a [P]>>,
     pub(crate) requests: Vec<&'a X::Request>,
     pub(crate) answers: Vec<&'a X::Notice>,
     pub(crate) waiting_calls: usize,
@@ -134,6 +151,50 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     /// listed.
     pub fn requests(&self) -> impl Iterator<Item = &'a X::Request> + Clone {
         self.requests.iter().copied()
+    }
+}
+
+/// The overlay that the views form. These methods are for a check with a
+/// [`topology`](crate::ClusterCheck::topology). Without one, they panic, and the check fails with that reason.
+///
+/// They see only the views of running nodes, and no *pointer* to a peer that travels in a message.
+impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
+    /// The identity and the neighbours of each running node.
+    ///
+    /// # Panics
+    /// If the check has no topology.
+    pub fn views(&self) -> impl Iterator<Item = (P, &'a [P])> + Clone {
+        let views =
+            self.views.as_ref().expect("predicates see views only in a check with a `topology`");
+        self.nodes().map(|(me, _)| me).zip(views.iter().copied())
+    }
+
+    /// The number of neighbours of each running node, including neighbours that do not run.
+    pub fn degrees(&self) -> impl Iterator<Item = usize> + Clone {
+        self.views().map(|(_, view)| view.len())
+    }
+
+    /// For each running node, the number of running nodes that have it as a neighbour.
+    pub fn in_degrees(&self) -> impl Iterator<Item = usize> + Clone {
+        self.graph().in_degrees().into_iter().map(|degree| degree as usize)
+    }
+
+    /// Whether the views connect all running nodes, if each link can be used in both directions.
+    #[must_use]
+    pub fn is_connected(&self) -> bool {
+        self.graph().components().len() <= 1
+    }
+
+    /// Whether each running node can reach all others by following views.
+    #[must_use]
+    pub fn is_strongly_connected(&self) -> bool {
+        self.graph().strong_components().len() <= 1
+    }
+
+    fn graph(&self) -> Graph {
+        let numbers = BTreeMap::from_iter(self.nodes().map(|(me, _)| me).zip(0..));
+        let running = |view: &[P]| view.iter().filter_map(|it| numbers.get(it)).copied().collect();
+        Graph::from_lists(&Vec::from_iter(self.views().map(|(_, view)| running(view))))
     }
 }
 

@@ -89,7 +89,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             if self.is_undecided(&world, last_state(&explored, verdict)?) {
                 return Err(CheckError::History(HistoryError::Undecided));
             } else if may_drop || !has_dropped {
-                return Err(violation(&world, &explored, verdict, misbehavior)?);
+                return Err(self.counterexample(&world, &explored, verdict)?);
             } else if verdict.notion == Always {
                 let run = self.with_delays(&world, &explored, verdict)?;
                 return Err(self.refutation(unbounded, run, None)?);
@@ -104,6 +104,22 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }
             undecided = Some(error);
         }
+    }
+
+    /// Renders the run of a failed verdict. A graph does not know the kind "eventually silent".
+    fn counterexample(
+        &self,
+        world: &HostedWorld<X>,
+        explored: &Exploration,
+        verdict: &Verdict,
+    ) -> Result<CheckError, ExecutionError> {
+        let mut error = violation(world, explored, verdict, misbehavior)?;
+        let silence =
+            self.properties.iter().find(|it| it.name == verdict.property && it.silenced.is_some());
+        if let (CheckError::Violated(run), Some(property)) = (&mut error, silence) {
+            run.report.title = property.title();
+        }
+        Ok(error)
     }
 
     /// The counterexample to an invariant, with each dropped message delayed instead.
@@ -132,7 +148,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             result => result?,
         };
         match first_refuted(&explored) {
-            Some(verdict) => Err(violation(&world, &explored, verdict, misbehavior)?),
+            Some(verdict) => Err(self.counterexample(&world, &explored, verdict)?),
             None => Ok(()),
         }
     }
@@ -141,7 +157,13 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let properties = self.graph_properties();
         let limits = Limits { first_refutation: true, ..limits };
         match catch_unwind(AssertUnwindSafe(|| explore(world, &properties, limits))) {
-            Ok(explored) => Ok(explored?),
+            Ok(explored) => {
+                let mut explored = explored?;
+                if first_refuted(&explored).is_none() {
+                    self.judge_silence(world, &mut explored, 0..properties.len())?;
+                }
+                Ok(explored)
+            }
             Err(cause) => {
                 find_panic(world, properties, limits)?;
                 resume_unwind(cause)

@@ -55,7 +55,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         shown.extend(own.filter(|it| it.1.kind.is_safety()).map(|it| it.0));
 
         let nodes = usize::from(self.hosting.nodes);
-        let liveness = || self.guarded_properties().filter(|it| !it.kind.is_safety());
+        let liveness =
+            || self.guarded_properties().filter(|it| !it.kind.is_safety() && it.silenced.is_none());
         shown.extend(liveness().map(|it| {
             Property::new(it.name, Sometimes, move |at| {
                 at.alive().count() == nodes && (it.holds)(&cluster(at))

@@ -69,7 +69,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Computes the probability that the named property's predicate holds within up to `rounds`
     /// rounds, and the expected number of rounds until it first holds.
     ///
-    /// The nodes start together, know each other, and get all requests at once. They then run in
+    /// The nodes start together, know each other unless the check has a [`topology`](Self::topology), and
+    /// get all requests at once. They then run in
     /// [lockstep](crate::world::Scheduler::Lockstep): in each round, every armed timer fires, and all
     /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
     /// predicate is evaluated after the requests, and after each round. No other property is checked.
@@ -151,17 +152,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         hosting: Hosting,
         requests: &[(u8, X::Request)],
         stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
-    ) -> Result<HostedWorld<X>, ExploreError> {
+    ) -> Result<HostedWorld<X>, CheckError> {
         let start = |node| self.start.state(node, None);
-        let caller = Caller(self.calls.answered);
-        Ok(hosting.in_lockstep(
-            start,
-            requests,
-            caller,
-            self.rounds.loss,
-            stop,
-            self.limits.states,
-        )?)
+        let cast = self.cast(requests)?;
+        let world = hosting.in_lockstep(start, cast, self.rounds.loss, stop, self.limits.states);
+        Ok(world.map_err(ExploreError::from)?)
     }
 }
 

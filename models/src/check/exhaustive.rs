@@ -4,6 +4,7 @@
 
 use rumormill_core::Protocol;
 
+use super::early::Early;
 use super::liveness::Survey;
 use super::report::OpenKinds;
 use super::summary::{Bounded, Covered, Explored, Prefixes};
@@ -13,11 +14,8 @@ use crate::explore::PropertyKind::Always;
 use crate::world::WorldError;
 use crate::world::hosted::{Hosting, SafetyProperties, Undecided, Verdict};
 
-/// The number of random walks that follow if the unbounded search gives up.
-const FALLBACK_WALKS: u64 = 200;
-
 /// The result of the unbounded search, if it found no violation.
-enum Unbounded {
+pub(super) enum Unbounded {
     /// The search was complete. `unwitnessed` has a bit set for each `sometimes` property that
     /// never held.
     Decided {
@@ -50,6 +48,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// `eventually_always`, the end of a run has a [bound on that number](Self::in_flight). The summary
     /// says what rests on the bound.
     ///
+    /// If 20,000 states do not decide the invariants, 200 [random walks](Self::sample) come before the rest
+    /// of the search. So a deep violation is often found at once, although by a run that may not be the
+    /// shortest.
+    ///
     /// Timers can fire at any time. Liveness is checked under three fairness assumptions:
     ///
     /// - Every node's view of the members is eventually correct.
@@ -63,13 +65,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///
     /// # Errors
     /// - A property fails, or its predicate panics.
-    /// - The protocol panics, tries to change its neighbours, or uses a contact (a bare address
-    ///   instead of a member's identity).
+    /// - The protocol panics, or uses a contact (a bare address instead of a member's identity).
+    /// - The protocol changes its neighbours, although the check has no [`topology`](Self::topology).
     /// - The protocol never accepts its requests, or never answers its calls.
     /// - A limit is reached, or a setting is invalid.
     pub fn explore(&self) -> Result<Summary, CheckError> {
         let hosting = self.model_settings()?;
-        let hosting = Hosting { lazy_views: hosting.false_suspicions, ..hosting };
+        let hosting =
+            Hosting { lazy_views: hosting.false_suspicions && !hosting.is_overlay, ..hosting };
         let liveness = self.liveness_names().next();
         if let Some(name) = liveness.filter(|_| !self.bounds.is_empty()) {
             return Err(CheckError::UndecidableLiveness(name));
@@ -78,7 +81,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         if let Some(name) = self.random_names().next().filter(|_| !can_survey) {
             return Err(CheckError::NeedsLossyNetwork(name));
         }
-        let unbounded = self.explore_unbounded(hosting)?;
+        let (unbounded, unwitnessed_in_walks) = match self.search_early(hosting)? {
+            Early::Decided(unbounded) => (unbounded, u64::MAX),
+            Early::Open { unwitnessed } => (self.explore_unbounded(hosting)?, unwitnessed),
+        };
         let mut survey =
             (can_survey && liveness.is_some()).then(|| self.survey(hosting)).transpose()?;
         let postponed = survey.as_mut().map_or(Ok(Vec::new()), |it| self.check_random(it))?;
@@ -99,14 +105,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }
             Unbounded::GaveUp { why, unwitnessed } => {
                 let (bounded, unwitnessed_in_graph) = graphs()?;
-                // The bounded search misses runs that need more messages in flight, but a random
-                // walk may find them. Errors other than a violation prove nothing, since the walks
-                // may miss a `sometimes` property by chance.
-                match self.sample(0..FALLBACK_WALKS) {
-                    Ok(_all_are_witnessed) => {}
-                    Err(violation @ CheckError::Violated(_)) => return Err(violation),
-                    Err(_) => self.require_witnesses(unwitnessed & unwitnessed_in_graph)?,
-                }
+                self.require_witnesses(unwitnessed & unwitnessed_in_graph & unwitnessed_in_walks)?;
                 Explored::Bounded { bounded, gave_up: Some(why.to_string()) }
             }
             Unbounded::NotTried => {
@@ -138,7 +137,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         Ok((bounded, unwitnessed))
     }
 
-    fn explore_unbounded(&self, hosting: Hosting) -> Result<Unbounded, CheckError> {
+    pub(super) fn explore_unbounded(&self, hosting: Hosting) -> Result<Unbounded, CheckError> {
         let is_needed = self.safety_names().chain(self.random_names()).next().is_some();
         if hosting.in_flight.is_some() || !is_needed {
             return Ok(Unbounded::NotTried);

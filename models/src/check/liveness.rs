@@ -111,7 +111,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         for _ in 0..=MAX_REFINEMENTS {
             let starts = Some(&survey.unvisited[..]);
             let watch = &mut print_progress(limits);
-            let explored = match explore_from(&world, starts, &properties, limits, watch) {
+            let mut explored = match explore_from(&world, starts, &properties, limits, watch) {
                 Ok(explored) => explored,
                 // No start has a successor, and the survey has already checked such states.
                 Err(ExploreError::Nothing) => return Ok(Prefixes::Unbounded),
@@ -120,6 +120,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 }
                 Err(error) => return Ok(Prefixes::GaveUp(error.to_string())),
             };
+            self.judge_silence(&world, &mut explored, indices.iter().copied())?;
             let Some(refuted) = explored.verdicts.iter().position(|it| !it.holds) else {
                 bounded.add_postponed_timers(&explored);
                 return Ok(Prefixes::Unbounded);

@@ -1,13 +1,13 @@
 //! Translates a `ClusterCheck` into the *world* (the model of the cluster) and the properties that
 //! `explore` and `sample` search.
 //!
-//! A built-in property checks the *rules of hosting*: the protocol must not panic, change its
-//! neighbours, or use a bare address instead of a member's identity.
+//! A built-in property checks the *rules of hosting*: the protocol must not panic, or use a bare
+//! address instead of a member's identity. Without a topology, it must not change its neighbours.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use rumormill_core::Protocol;
 use rumormill_core::trace::{ReplayError, Replayed, Title, replay};
+use rumormill_core::{Node, Protocol};
 
 use super::calls::LINEARIZABLE;
 use super::histories::Histories;
@@ -18,7 +18,7 @@ use crate::linearizability::HistoryError;
 use crate::property::title;
 use crate::stateright::MAX_ASKED;
 use crate::world::hosted::{
-    Call, Caller, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
+    Call, Caller, Cast, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
     Violation,
 };
 use crate::world::{Evidence, ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
@@ -72,10 +72,23 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         Ok(Hosting { calls, recovers: self.start.recovers(), ..self.hosting })
     }
 
-    pub(super) fn world(&self, hosting: Hosting) -> Result<HostedWorld<X>, ExploreError> {
-        let (start, caller) = (self.start.clone(), Caller(self.calls.answered));
+    pub(super) fn world(&self, hosting: Hosting) -> Result<HostedWorld<X>, CheckError> {
+        let start = self.start.clone();
         let start = move |node, last: Option<&X>| start.state(node, last);
-        Ok(hosting.world(start, &self.requests, caller, self.out_of_bounds())?)
+        let world = hosting.world(start, self.cast(&self.requests)?, self.out_of_bounds());
+        Ok(world.map_err(ExploreError::from)?)
+    }
+
+    pub(super) fn cast<'a>(
+        &self,
+        requests: &'a [(u8, X::Request)],
+    ) -> Result<Cast<'a, X>, CheckError> {
+        let first_views = self.overlay.as_ref().map(|it| it.first_views(self.hosting.nodes));
+        Ok(Cast {
+            first_views: first_views.transpose()?,
+            requests,
+            caller: Caller(self.calls.answered),
+        })
     }
 
     /// Builds a predicate that tells whether a running node violates one of the user's bounds (see
@@ -201,8 +214,13 @@ pub(super) fn misbehavior<X: Protocol<ModelPeer>>(at: &HostedState<'_, X>) -> Op
 fn running<'a, X: Protocol<ModelPeer>>(
     at: &'a HostedState<'_, X>,
 ) -> impl Iterator<Item = (ModelPeer, &'a X)> {
-    let nodes = at.alive().map(|it| &it.node).filter(|it| it.protocol.misbehavior.is_none());
-    nodes.map(|it| (it.me(), &it.protocol.protocol))
+    running_nodes(at).map(|it| (it.me(), &it.protocol.protocol))
+}
+
+fn running_nodes<'a, X: Protocol<ModelPeer>>(
+    at: &'a HostedState<'_, X>,
+) -> impl Iterator<Item = &'a Node<ModelPeer, HostedNode<X>>> {
+    at.alive().map(|it| &it.node).filter(|it| it.protocol.misbehavior.is_none())
 }
 
 /// The state as the user's predicates see it.
@@ -211,8 +229,10 @@ pub(super) fn cluster<'a, X: Protocol<ModelPeer>>(
 ) -> ClusterState<'a, ModelPeer, X> {
     let request =
         |input: &'a Input<X>| if let Input::Request(it) = input { Some(it) } else { None };
+    let is_overlay = at.locals().any(|it| it.node.protocol.is_in_overlay());
     ClusterState {
         nodes: running(at).collect(),
+        views: is_overlay.then(|| running_nodes(at).map(|it| it.neighborhood.peers()).collect()),
         requests: at.requests().filter_map(request).collect(),
         answers: made_calls(at).filter_map(|it| it.answer.as_ref()).collect(),
         waiting_calls: made_calls(at).filter(|it| it.is_waiting).count(),

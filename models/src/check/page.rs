@@ -1,9 +1,11 @@
 //! Renders a failed check as a self-contained HTML page, in the style of the report on the built-in
 //! suites. Names, messages and states come from the user, so all text is escaped.
 
+mod overlay;
+
 use super::{CheckError, Counterexample};
 use crate::markup::escape;
-use crate::world::Listing;
+use crate::world::{Listing, Views};
 
 /// The style sheet of this page, and of the report on the built-in suites.
 pub const STYLE: &str = include_str!("page.css");
@@ -11,13 +13,18 @@ pub const STYLE: &str = include_str!("page.css");
 /// Explains the symbols of a sequence diagram.
 pub const DIAGRAM_LEGEND: &str = "In the diagrams, time goes down. A dot is a timer or a request, a \
     ring a notice to the application, and an arrow a message. A dashed arrow is a message that was \
-    lost or ignored, a cross a loss or a crash, and a dotted line the beginning of a round.";
+    lost or ignored, a cross a loss or a crash, and a dotted line the beginning of a round. A bracket \
+    marks the steps that repeat for ever.";
+
+const OVERLAY_LEGEND: &str = "An arrow leads from a node to a neighbour in its view. The step has added the \
+    bold arrows, and removed the dashed ones. A dashed node is not running. Messages in flight are not shown.";
 
 impl CheckError {
     /// This error as an HTML page that needs no other files.
     ///
     /// For a [counterexample](Self::Violated), the page has a sequence diagram, the steps, and what
-    /// each step changed in its node. For any other error, the page has the error's text.
+    /// each step changed in its node. If the check has a topology, the page also draws the views after
+    /// each step. For any other error, the page has the error's text.
     #[must_use]
     pub fn html(&self) -> String {
         match self {
@@ -38,17 +45,29 @@ fn page(title: &str, body: &str) -> String {
 }
 
 fn counterexample(run: &Counterexample) -> String {
-    let Listing { lines, changes, states, notes } = &run.report.listing;
+    let Listing { lines, changes, views, states, notes } = &run.report.listing;
     let steps: String =
         lines.iter().zip(changes).map(|(line, changes)| step(line, changes)).collect();
     let ending = elements("p", &lines[changes.len()..]);
     let diagram = &run.diagram;
+    let views = overlays(views);
     let states = section("Final states", states);
     let notes = section("Notes", &Vec::from_iter(notes.iter().cloned().chain(run.notes())));
     format!(
         "<h3>Counterexample</h3><div class='told'><figure>{diagram}</figure>\
          <div class='story'><ol>{steps}</ol>{ending}</div></div>\
-         <p class='provenance'>{DIAGRAM_LEGEND}</p>{states}{notes}"
+         <p class='provenance'>{DIAGRAM_LEGEND}</p>{views}{states}{notes}"
+    )
+}
+
+fn overlays(steps: &[Views]) -> String {
+    if steps.is_empty() {
+        return String::new();
+    }
+    let figures = overlay::figures(steps);
+    format!(
+        "<h3>The views after each step</h3><div class='overlays'>{figures}</div>\
+         <p class='provenance'>{OVERLAY_LEGEND}</p>"
     )
 }
 

@@ -30,7 +30,7 @@ impl Counterexample {
         nodes: u8,
         run: RenderedExecution,
     ) -> Self {
-        let diagram = draw_svg(nodes.into(), run.steps());
+        let diagram = draw_svg(nodes.into(), run.steps(), run.back_to());
         Self { property, report, misbehavior: None, seed: None, trace: run.trace, diagram }
     }
 
@@ -238,6 +238,27 @@ pub enum CheckError {
     /// The protocol or a predicate has panicked in `exact` or `simulate`. The text has the message.
     #[error("the protocol or its predicate has panicked: {0}")]
     Panicked(String),
+    /// The [`topology`](super::ClusterCheck::topology) gives a node an impossible view.
+    #[error("the first view of node {node} {reason}; correct the `topology`")]
+    #[non_exhaustive]
+    InvalidTopology {
+        /// The number of the node.
+        node: u32,
+        /// What is wrong with its view.
+        reason: String,
+    },
+    /// `stress` was called on a check with a [`topology`](super::ClusterCheck::topology).
+    #[error(
+        "`stress` runs complete nodes, whose member list sets the neighbours of a protocol; \
+         test a check with a `topology` by `explore`, `sample` or `simulate`"
+    )]
+    TopologyUnderStress,
+    /// `exact` or `simulate` was given the name of an `eventually_silent` property.
+    #[error(
+        "`{0}` is about messages, but `exact` and `simulate` need a predicate on the nodes; \
+         check it with `explore`"
+    )]
+    SilenceAsGoal(&'static str),
     /// The explorer cannot listen on its port.
     #[error("cannot serve the explorer: {0}; choose another port, or 0 for any free one")]
     Serve(std::io::ErrorKind),

@@ -54,6 +54,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     pub(super) fn property_named(&self, name: &str) -> Result<ClusterProperty<P, X>, CheckError> {
         match self.properties.iter().find(|it| it.name == name) {
             Some(found) if found.kind == Always => Err(CheckError::InvariantAsGoal(found.name)),
+            Some(found) if found.silenced.is_some() => Err(CheckError::SilenceAsGoal(found.name)),
             Some(found) => Ok(found.clone()),
             None => Err(CheckError::UnknownProperty {
                 name: name.into(),

@@ -10,11 +10,18 @@ use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
 use crate::explore::ExploreError;
 use crate::progress::ProgressPrinter;
-use crate::world::hosted::{SafetyProperties, WalkCounts};
+use crate::world::hosted::{Hosting, SafetyProperties, WalkCounts};
 
 /// Walks share a world, which caches their steps. To bound memory, the world is rebuilt once it has
 /// more than this many node states.
 const MAX_LOCALS: usize = 50_000;
+
+/// Walks in which no invariant has failed.
+pub(super) struct Walks {
+    counts: WalkCounts,
+    /// A bit for each `sometimes` property that has held in no walk.
+    pub(super) unwitnessed: u64,
+}
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Takes one random walk per seed, with the same model and faults as
@@ -40,6 +47,13 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         {
             return Err(CheckError::UndecidableLiveness(name));
         }
+        let Walks { counts, unwitnessed } = self.walk(hosting, seeds)?;
+        self.require_witnesses(unwitnessed)?;
+        Ok(self.summary(Covered::Walks(counts)))
+    }
+
+    /// Takes one walk per seed. Fails if a walk violates an invariant.
+    pub(super) fn walk(&self, hosting: Hosting, seeds: Range<u64>) -> Result<Walks, CheckError> {
         let mut world = self.world(hosting)?;
         let mut properties = SafetyProperties::new(self.world_properties());
         let mut counts = WalkCounts::default();
@@ -54,7 +68,6 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 return Err(self.refutation(&world, violation, Some(seed))?);
             }
         }
-        self.require_witnesses(properties.unwitnessed)?;
-        Ok(self.summary(Covered::Walks(counts)))
+        Ok(Walks { counts, unwitnessed: properties.unwitnessed })
     }
 }

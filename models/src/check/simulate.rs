@@ -12,7 +12,9 @@ use super::rounds::{Timing, catching};
 use super::{CheckError, ClusterCheck, Timings, within};
 use crate::experiments::in_parallel;
 use crate::progress::ProgressPrinter;
-use crate::simulate::{Clock, Loss, Moment, Observer, PER_TICK, Setting, Simulation};
+use crate::simulate::{
+    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Setting, Simulation,
+};
 use crate::{ClusterProperty, ClusterState};
 
 const MAX_NODES: usize = 10_000_000;
@@ -32,7 +34,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     /// The conditions are those of [`exact`](Self::exact), unless you ask for
     /// [`unsynchronised`](Self::unsynchronised) clocks. The predicate is evaluated after the requests,
     /// and after each round, up to [`max_rounds`](Self::max_rounds). No other property is checked.
-    /// Unlike `exact`, this method lets the protocol change its neighbours.
+    ///
+    /// With a [`topology`](Self::topology), the nodes start from its views, and the result also has the final
+    /// in-degrees. Without one, the nodes know each other at the start, and may change their neighbours.
     ///
     /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
     ///
@@ -55,14 +59,16 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             return Err(CheckError::NoSeeds);
         }
         let mut progress = ProgressPrinter::on_terminal();
-        let mut runs = BTreeMap::new();
+        let mut timings = Timings::new(goal.name, self.rounds);
         for nodes in sizes {
             let total = seeds.end - seeds.start;
             let mut watch =
                 |done| progress.print(&format_args!("{done} of {total} runs of {nodes} nodes"));
-            runs.insert(nodes, self.run_seeds(&goal, nodes, &seeds, &mut watch)?);
+            for (seed, run) in self.run_seeds(&goal, nodes, &seeds, &mut watch)? {
+                timings.add(nodes, seed, run);
+            }
         }
-        Ok(Timings { property: goal.name, conditions: self.rounds, runs })
+        Ok(timings)
     }
 
     fn validate_simulation(&self, sizes: &BTreeSet<u32>) -> Result<(), CheckError> {
@@ -93,7 +99,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         nodes: u32,
         seeds: &Range<u64>,
         watch: &mut dyn FnMut(usize),
-    ) -> Result<BTreeMap<u64, Option<u32>>, CheckError> {
+    ) -> Result<BTreeMap<u64, Run>, CheckError> {
         let failure = OnceLock::new();
         let work = |index| {
             if failure.get().is_some() {
@@ -109,27 +115,38 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         let threads = available_parallelism().unwrap_or(NonZeroUsize::MIN);
         let mut runs = BTreeMap::new();
         in_parallel(seeds.end - seeds.start, threads, work, &mut |finished| {
-            runs.extend(finished.map(|(index, rounds)| (seeds.start + index, rounds)));
+            runs.extend(finished.map(|(index, run)| (seeds.start + index, run)));
             watch(runs.len());
         });
         failure.into_inner().map_or(Ok(runs), Err)
     }
 
-    /// The first round after which the predicate holds, if there is one.
     fn run(
         &self,
         goal: &ClusterProperty<u32, X>,
         nodes: u32,
         seed: u64,
-    ) -> Result<Option<u32>, CheckError> {
+    ) -> Result<Run, CheckError> {
         let mut caller = Caller::<X> {
             answered: self.calls.answered,
             waiting: BTreeSet::new(),
             answers: Vec::new(),
         };
-        let mut simulation = Simulation::started(self.setting(nodes), seed, &mut caller)
+        let mut simulation = Simulation::started(self.setting(nodes, seed)?, seed, &mut caller)
             .expect("the setting is validated");
-        self.handle_until(0, &mut simulation, &mut caller)?;
+        let rounds = self.count_rounds(goal, &mut simulation, &mut caller)?;
+        let in_degrees = self.overlay.as_ref().map(|_| Graph::of(simulation.group()).in_degree());
+        Ok(Run { rounds, in_degrees })
+    }
+
+    /// The first round after which the predicate holds, if there is one.
+    fn count_rounds(
+        &self,
+        goal: &ClusterProperty<u32, X>,
+        simulation: &mut Simulation<X>,
+        caller: &mut Caller<X>,
+    ) -> Result<Option<u32>, CheckError> {
+        self.handle_until(0, simulation, caller)?;
         let mut requests = Vec::new();
         for (index, (node, request)) in self.requests.iter().enumerate() {
             let node = u32::from(*node);
@@ -139,14 +156,14 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
                 requests.push(request);
             }
             let has_room = simulation.group().node(node).is_some_and(|it| it.has_room(request));
-            if !has_room || !simulation.request(node, request.clone(), &mut caller) {
+            if !has_room || !simulation.request(node, request.clone(), caller) {
                 return Err(CheckError::NoRoomAtStart(index));
             }
         }
         let mut evaluated_at = None;
         for round in 0..=self.rounds.limit {
             if round > 0 {
-                self.run_round(round, &mut simulation, &mut caller)?;
+                self.run_round(round, simulation, caller)?;
             }
             // A round without events costs no evaluation, which would visit every node.
             let events = simulation.tally().messages + simulation.tally().timers;
@@ -156,8 +173,13 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
                 }
                 continue;
             }
+            let nodes = || simulation.group().nodes();
             let cluster = ClusterState {
-                nodes: simulation.group().nodes().map(|it| (it.me(), &it.protocol)).collect(),
+                nodes: nodes().map(|it| (it.me(), &it.protocol)).collect(),
+                views: self
+                    .overlay
+                    .as_ref()
+                    .map(|_| nodes().map(|it| it.neighborhood.peers()).collect()),
                 requests: requests.clone(),
                 answers: caller.answers.iter().collect(),
                 waiting_calls: caller.waiting.len(),
@@ -169,9 +191,12 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         Ok(None)
     }
 
-    fn setting(&self, nodes: u32) -> Setting<X> {
-        let views = Neighborhood::complete(0..nodes).zip(0..);
-        let nodes = views.map(|(view, me)| Node::new(view, (self.start.initial)(me))).collect();
+    fn setting(&self, nodes: u32, seed: u64) -> Result<Setting<X>, CheckError> {
+        let node = |(view, me)| Node::new(view, (self.start.initial)(me));
+        let nodes = match &self.overlay {
+            Some(overlay) => overlay.draw(nodes, seed)?.into_iter().zip(0..).map(node).collect(),
+            None => Neighborhood::complete(0..nodes).zip(0..).map(node).collect(),
+        };
         let mut setting = match self.rounds.timing {
             Timing::Lockstep => Setting::new(nodes, Clock::Lockstep, PER_TICK, 0),
             Timing::Unsynchronised { period, latency } => {
@@ -180,7 +205,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             }
         };
         setting.network.loss = Loss::Independent(self.rounds.loss);
-        setting
+        Ok(setting)
     }
 
     fn run_round(
@@ -232,6 +257,14 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     fn max_in_flight(&self) -> u64 {
         (self.limits.bytes / (size_of::<X::Message>() + MESSAGE_OVERHEAD)) as u64
     }
+}
+
+/// The result of one run.
+pub(super) struct Run {
+    /// The first round after which the predicate held, if there is one.
+    pub(super) rounds: Option<u32>,
+    /// The in-degrees at the end, if the check has a topology.
+    pub(super) in_degrees: Option<Distribution>,
 }
 
 fn max_events(nodes: u32) -> u64 {

@@ -33,7 +33,7 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
     /// - There are several runs, and none of them has a fault.
     /// - There are several runs with calls, and no call is answered.
     /// - The check has neither a request nor a `sometimes` property.
-    /// - A setting is invalid.
+    /// - A setting is invalid, or the check has a [`topology`](Self::topology).
     pub fn stress(&self, seeds: Range<u64>) -> Result<Summary, CheckError>
     where
         // This bound is on the method for the sake of the compiler's error message. On the `impl`,
@@ -41,6 +41,9 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
         X::Message: Wire,
     {
         self.validate(*NODES.end())?;
+        if self.overlay.is_some() {
+            return Err(CheckError::TopologyUnderStress);
+        }
         let mut check = StressCheck::new(self.hosting.nodes)
             .fixed_size(true)
             .seeds(seeds)

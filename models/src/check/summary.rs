@@ -16,6 +16,8 @@ const POSTPONED: &str =
 pub struct Summary {
     /// The kind and name of each property that was checked.
     pub(super) titles: Vec<String>,
+    /// The names of the properties that this kind of check cannot decide.
+    pub(super) unchecked: Vec<&'static str>,
     /// The names of the `always` and `sometimes` properties.
     pub(super) safety: Vec<&'static str>,
     /// The names of the `always` properties. A bounded search may miss their violation, whereas a
@@ -187,7 +189,7 @@ impl Summary {
         ];
         write!(f, "\n  with: {}", faults.join(", "))?;
         write_list(f, "only while", &self.bounds)?;
-        write_list(f, "not checked", &[&self.fair[..], &self.random].concat())?;
+        write_list(f, "not checked", &self.unchecked)?;
         if counts.dropped > 0 {
             write!(f, "\n  note: `in_flight` has dropped {}", count(counts.dropped, "message"))?;
         }
@@ -255,7 +257,8 @@ impl fmt::Display for Summary {
                 format!("{} and {}", count(requests, "request"), count(calls, "call"))
             }
         };
-        write!(f, "  {nodes} nodes{storage}, {load}{order}, ")?;
+        let views = if self.hosting.is_overlay { " that keep their own views" } else { "" };
+        write!(f, "  {nodes} nodes{storage}{views}, {load}{order}, ")?;
         match &self.covered {
             Covered::States(explored) => {
                 self.write_explored(f, explored)?;
@@ -264,7 +267,8 @@ impl fmt::Display for Summary {
             Covered::Walks(counts) => self.write_walks(f, counts),
             #[cfg(feature = "stress")]
             Covered::Runs { runs, observed } => {
-                write!(f, "observed for {observed:?} after settling: {runs}")
+                write!(f, "observed for {observed:?} after settling: {runs}")?;
+                write_list(f, "not checked", &self.unchecked)
             }
         }
     }

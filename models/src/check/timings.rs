@@ -4,20 +4,41 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::rounds::Rounds;
+use super::simulate::Run;
 use crate::experiments::{CheckedSummary, Measure};
 use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
 use crate::random::count;
+use crate::simulate::Distribution;
 
 /// How many rounds each simulated run took until a predicate first held. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timings {
-    pub(super) property: &'static str,
-    pub(super) conditions: Rounds,
+    property: &'static str,
+    conditions: Rounds,
     /// The rounds, by number of nodes and by seed; `None` if the predicate never held.
-    pub(super) runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
+    runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
+    in_degrees: BTreeMap<u32, Distribution>,
 }
 
 impl Timings {
+    pub(super) fn new(property: &'static str, conditions: Rounds) -> Self {
+        Self { property, conditions, runs: BTreeMap::new(), in_degrees: BTreeMap::new() }
+    }
+
+    pub(super) fn add(&mut self, nodes: u32, seed: u64, run: Run) {
+        self.runs.entry(nodes).or_default().insert(seed, run.rounds);
+        if let Some(in_degrees) = run.in_degrees {
+            self.in_degrees.entry(nodes).or_default().merge(&in_degrees);
+        }
+    }
+
+    /// The in-degrees of all nodes at the ends of the runs of this size. Returns `None` if the size was not
+    /// simulated, or if the check has no [`topology`](super::ClusterCheck::topology).
+    #[must_use]
+    pub fn in_degrees(&self, nodes: u32) -> Option<&Distribution> {
+        self.in_degrees.get(&nodes)
+    }
+
     /// The mean, its 95 % confidence interval and the quantiles, over the runs of this size in which
     /// the predicate held. Returns `None` if there is no such run.
     #[must_use]
@@ -95,6 +116,15 @@ impl fmt::Display for Timings {
                 }
             }
             writeln!(f)?;
+        }
+        for (nodes, degrees) in &self.in_degrees {
+            let [least, most] = [degrees.min(), degrees.max()].map(Option::unwrap_or_default);
+            let [mean, deviation] =
+                [degrees.mean(), degrees.deviation()].map(Option::unwrap_or_default);
+            writeln!(
+                f,
+                "  final in-degrees among {nodes} nodes: {least} to {most}, with a mean of {mean:.2} and a deviation of {deviation:.2}"
+            )?;
         }
         self.conditions.fmt(f)?;
         if self.unfinished() > 0 {

@@ -18,6 +18,8 @@ const ASIDE: usize = 35;
 const NUMBER_WIDTH: usize = 24;
 /// The number of characters after which a caption is cut off.
 const CAPTION: usize = 110;
+/// The number of characters after which the label of an arrow is cut off. It then fits between two lifelines.
+const LABEL: usize = 19;
 const CAPTION_WIDTH: usize = 760;
 
 /// Draws an execution in SVG, with a lifeline for each of `nodes` nodes and a row for each step.
@@ -25,7 +27,7 @@ const CAPTION_WIDTH: usize = 760;
 /// - Blue dot: a timer, a request or a start. Red dot: a forged message.
 /// - Green ring: the node notified its application.
 /// - Arrow: a message, from the row in which it was sent to the row in which it arrived; dashed if it
-///   was lost or its receiver was not running.
+///   was lost or its receiver was not running. Its label is below its head.
 /// - Small dot: the node crashed in the middle of a step, but this message got out.
 ///
 /// Each row shows its whole text as a tooltip. Messages with the same [`Debug`](std::fmt::Debug) text
@@ -38,10 +40,11 @@ pub fn sequence_diagram<X: Protocol<ModelPeer>>(
     nodes: usize,
     steps: &[ExecutionStep<X>],
 ) -> String {
-    draw_svg(nodes, &steps.iter().map(RenderedStep::of).collect::<Vec<_>>())
+    draw_svg(nodes, &steps.iter().map(RenderedStep::of).collect::<Vec<_>>(), None)
 }
 
-pub(crate) fn draw_svg(nodes: usize, steps: &[RenderedStep]) -> String {
+/// If the run ends in a cycle, `back_to` is the index of the cycle's first step.
+pub(crate) fn draw_svg(nodes: usize, steps: &[RenderedStep], back_to: Option<usize>) -> String {
     // A node that restarts at a new address gets a lifeline of its own.
     let addresses = steps.iter().filter_map(|step| match step {
         RenderedStep::Acted(acted) => Some(acted.node.index() + 1),
@@ -56,6 +59,9 @@ pub(crate) fn draw_svg(nodes: usize, steps: &[RenderedStep]) -> String {
     (0..nodes).for_each(|node| diagram.life_line(node, bottom));
     for (index, step) in steps.iter().enumerate() {
         diagram.row(index, step);
+    }
+    if let Some(first) = back_to.filter(|it| *it < steps.len()) {
+        diagram.mark_cycle(row(first), row(steps.len() - 1));
     }
     diagram.svg.push_str("</svg>\n");
     diagram.svg
@@ -108,10 +114,10 @@ impl Diagram {
     }
 
     fn row(&mut self, index: usize, step: &RenderedStep) {
-        let (whole, number, y) = (step.describe(), index + 1, TOP + (index + 1) * ROW);
+        let (whole, number, y) = (step.describe(), index + 1, row(index));
         let _ = write!(self.svg, "<g><title>{number}. {}</title>", escape(&whole));
         self.draw(step, y);
-        let (x, base, caption) = (self.numbers, y + 4, escape(&shorten(&whole)));
+        let (x, base, caption) = (self.numbers, y + 4, escape(&shorten(&whole, CAPTION)));
         let _ = write!(
             self.svg,
             "<text class='number' x='{x}' y='{base}' fill='#444'>{number}</text>\
@@ -216,6 +222,25 @@ impl Diagram {
             "<line x1='{start_x}' y1='{start_y}' x2='{x}' y2='{y}' {style}/>\
              <path d='M0 0-8-4-8 4z' transform='translate({x} {y})rotate({degrees})' fill='#222'/>",
         );
+        let (anchor, beside) = if start_x < x { ("end", x - 8) } else { ("start", x + 8) };
+        let _ = write!(
+            self.svg,
+            "<text class='message' x='{beside}' y='{}' text-anchor='{anchor}' font-size='11' fill='#444'>{}</text>",
+            y + 15,
+            escape(&shorten(message, LABEL)),
+        );
+    }
+
+    /// Draws a bracket beside the rows that repeat for ever.
+    fn mark_cycle(&mut self, first: usize, last: usize) {
+        let (top, bottom) = (first - ROW / 2, last + ROW / 2);
+        let _ = write!(
+            self.svg,
+            "<path class='cycle' d='M36 {top}H24V{bottom}H36' fill='none' stroke='#36c' stroke-width='2'/>\
+             <text class='cycle' transform='translate(18 {})rotate(-90)' text-anchor='middle' \
+             fill='#36c'>for ever</text>",
+            top.midpoint(bottom),
+        );
     }
 
     fn circle(&mut self, x: usize, y: usize, style: &str) {
@@ -240,9 +265,14 @@ fn column(node: usize) -> usize {
     LEFT + node * COLUMN
 }
 
-fn shorten(text: &str) -> String {
-    if text.chars().count() <= CAPTION {
+/// The y coordinate of the step with this index.
+fn row(index: usize) -> usize {
+    TOP + (index + 1) * ROW
+}
+
+fn shorten(text: &str, most: usize) -> String {
+    if text.chars().count() <= most {
         return text.into();
     }
-    text.chars().take(CAPTION).chain(['…']).collect()
+    text.chars().take(most).chain(['…']).collect()
 }

@@ -18,7 +18,9 @@ mod postponing;
 mod quotient;
 mod report;
 mod runs;
+mod silence;
 
+use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
@@ -44,6 +46,7 @@ use crate::world::{
 use crate::{ModelPeer, Weight};
 use fairness::Fairness;
 use quotient::ClassMarks;
+use silence::Sending;
 
 /// The maximum number of properties in one exploration.
 pub const MAX_PROPERTIES: usize = 64;
@@ -85,6 +88,8 @@ pub struct Exploration {
     pub verdicts: Vec<Verdict>,
     /// The indices in `verdicts` of the "eventually always" properties.
     lasting: Vec<usize>,
+    /// The sending choices of the "eventually silent" properties, by their indices in `verdicts`.
+    sending: BTreeMap<usize, Sending>,
     /// The world that was explored. `AssertUnwindSafe` is justified because the world is only read,
     /// so a panic leaves it intact.
     engine: AssertUnwindSafe<Arc<Engine>>,
@@ -466,7 +471,7 @@ impl<'a> Search<'a> {
         let graph = self.graph.finish(self.states);
         let verdicts = vec![self.query.verdict(&graph, index)?];
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration { graph, verdicts, lasting: Vec::new(), engine })
+        Ok(Exploration { graph, verdicts, lasting: Vec::new(), sending: BTreeMap::new(), engine })
     }
 
     fn finish(self) -> Result<Exploration, ExploreError> {
@@ -480,6 +485,12 @@ impl<'a> Search<'a> {
         let lasting =
             (0..self.query.properties.len()).filter(|&it| self.query.must_last(&graph, it));
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration { lasting: lasting.collect(), graph, verdicts, engine })
+        Ok(Exploration {
+            lasting: lasting.collect(),
+            sending: BTreeMap::new(),
+            graph,
+            verdicts,
+            engine,
+        })
     }
 }

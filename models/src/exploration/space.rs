@@ -135,7 +135,7 @@ pub trait Space: Send + Sync {
     /// run. Returns `None` if no run visits these classes in this order.
     fn draw(&self, classes: &[&[u8]]) -> Option<String> {
         let steps = self.engine().steps_through(classes).ok()?;
-        Some(diagram::draw_svg(self.size().into(), &steps))
+        Some(diagram::draw_svg(self.size().into(), &steps, None))
     }
 }
 

@@ -74,7 +74,7 @@ pub(crate) use engine::Tests;
 pub use error::WorldError;
 pub use execution::{Execution, tell};
 pub use execution_step::{Envelope, ExecutionStep};
-pub(crate) use listing::{Evidence, Listing};
+pub(crate) use listing::{Evidence, Listing, Views};
 pub use local::Local;
 pub(crate) use partition::Partition;
 pub(crate) use reconstruct::IdleTimers;
@@ -300,6 +300,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     /// This world with a fork of its engine, such as [`Engine::dropping_above`].
     pub(crate) fn with_engine(&self, engine: Engine) -> Self {
         Self { engine: engine.into(), lives: self.lives.clone(), application: PhantomData }
+    }
+
+    /// The value of the predicate for each interned message.
+    pub(crate) fn classify_messages(&self, is_chosen: &dyn Fn(&X::Message) -> bool) -> Vec<bool> {
+        self.with_typed(|TypedMachines { messages, .. }| {
+            (0..messages.len() as u32).map(|it| is_chosen(messages.value(it))).collect()
+        })
     }
 
     /// Erases the types of predicates, for the engine.

@@ -63,6 +63,19 @@ pub(super) fn append_fair_cycle_through_end(
     run
 }
 
+/// Like [`append_fair_cycle`], but the cycle begins with the step from the last state of the run to `next`.
+pub(super) fn append_fair_cycle_by_step(
+    fairness: Fairness<'_>,
+    mut run: Run,
+    next: u32,
+    component: &[u32],
+) -> Run {
+    let Some(arrived) = run.states.pop() else { return run };
+    run.back_to = Some(run.states.len());
+    run.states.extend(Component::new(fairness, component).cycle_along(vec![arrived, next]));
+    run
+}
+
 /// The end component in which a fair cycle is sought.
 struct Component<'a> {
     graph: &'a Graph,
@@ -89,9 +102,7 @@ impl<'a> Component<'a> {
 
     /// The choices of a state that cannot leave the component.
     fn choices_of(&self, state: u32) -> impl Iterator<Item = usize> {
-        let is_inside = |target: &u32| self.members.contains(target);
-        let stays = move |&choice: &usize| self.graph.targets_of(choice).iter().all(is_inside);
-        self.graph.choices_of(state).filter(|&choice| self.graph.can_recur(choice)).filter(stays)
+        self.graph.choices_of(state).filter(|&choice| self.fairness.stays(choice, &self.members))
     }
 
     /// The successors of a state under the choices that cannot leave the component.
@@ -159,7 +170,12 @@ impl<'a> Component<'a> {
 
     /// A short fair cycle: its states, without the return to `start`.
     fn cycle_from(&self, start: u32) -> Vec<u32> {
-        let mut walk = vec![start];
+        self.cycle_along(vec![start])
+    }
+
+    /// A short fair cycle that begins with these states.
+    fn cycle_along(&self, mut walk: Vec<u32>) -> Vec<u32> {
+        let (start, fixed_steps) = (walk[0], walk.len() - 1);
         loop {
             let at = walk[walk.len() - 1];
             let unserved = self.unserved(&walk);
@@ -173,7 +189,7 @@ impl<'a> Component<'a> {
             };
             walk.extend(path);
         }
-        self.cut_detours(&mut walk);
+        self.cut_detours(&mut walk, fixed_steps);
         walk.pop();
         walk
     }
@@ -205,10 +221,10 @@ impl<'a> Component<'a> {
     }
 
     /// Removes detours from a closed walk, longest first, as long as the walk stays fair. A detour
-    /// is the part between two visits to the same state.
-    fn cut_detours(&self, walk: &mut Vec<u32>) {
+    /// is the part between two visits to the same state. The first `fixed_steps` steps are kept.
+    fn cut_detours(&self, walk: &mut Vec<u32>, fixed_steps: usize) {
         for length in (1..walk.len() - 1).rev() {
-            let mut start = 0;
+            let mut start = fixed_steps;
             while start + length < walk.len() {
                 if walk[start] == walk[start + length] && length + 1 < walk.len() {
                     let rest = [&walk[..start], &walk[start + length..]].concat();

@@ -75,7 +75,17 @@ impl<'a> Fairness<'a> {
 
     /// Finds a fair end component among the states `within`. At least one of its states must lie
     /// outside the goal.
-    pub(super) fn component(self, mut within: Vec<u32>, goal: &[bool]) -> Option<Vec<u32>> {
+    pub(super) fn component(self, within: Vec<u32>, goal: &[bool]) -> Option<Vec<u32>> {
+        self.component_where(within, &|component| component.iter().any(|&it| !goal[it as usize]))
+    }
+
+    /// Finds a fair end component among the states `within` that is wanted. No part of an unwanted
+    /// component may be wanted.
+    pub(super) fn component_where(
+        self,
+        mut within: Vec<u32>,
+        is_wanted: &dyn Fn(&[u32]) -> bool,
+    ) -> Option<Vec<u32>> {
         if let Some(world) = self.fair_world {
             within.retain(|&state| !world.is_unsettled(self.graph.state(state)));
         }
@@ -87,7 +97,7 @@ impl<'a> Fairness<'a> {
             pending.sort_by_cached_key(|component| Reverse(component.iter().copied().min()));
         }
         while let Some(component) = pending.pop() {
-            if component.iter().all(|&state| goal[state as usize]) {
+            if !is_wanted(&component) {
                 continue;
             }
             let served = self.served(&component);
@@ -102,14 +112,17 @@ impl<'a> Fairness<'a> {
         None
     }
 
+    /// Whether a run can take the choice again and again, without leaving these states.
+    pub(super) fn stays(self, choice: usize, members: &HashSet<u32>) -> bool {
+        self.graph.can_recur(choice)
+            && self.graph.targets_of(choice).iter().all(|it| members.contains(it))
+    }
+
     /// The constraints that are taken by a choice that stays in the component.
     pub(super) fn served(self, component: &[u32]) -> HashSet<u32> {
         let graph = self.graph;
-        let members: HashSet<_> = component.iter().collect();
-        let stays = |&choice: &usize| {
-            graph.can_recur(choice)
-                && graph.targets_of(choice).iter().all(|it| members.contains(it))
-        };
+        let members = HashSet::from_iter(component.iter().copied());
+        let stays = |&choice: &usize| self.stays(choice, &members);
         let mut served = HashSet::new();
         for &state in component {
             served

@@ -18,11 +18,9 @@ impl Exploration {
         if engine.ever_postponed().is_empty() {
             return Vec::new();
         }
-        let goal = graph.where_holds(property);
-        let must_last = self.lasting.contains(&property);
-        let within = (0..graph.states()).filter(|&it| must_last || !goal[it as usize]).collect();
         let fairness = Fairness::of(graph, engine);
-        let component = fairness.allowing_postponing().component(within, &goal).unwrap_or_default();
+        let component = self.violating_component(fairness.allowing_postponing(), property);
+        let component = component.unwrap_or_default();
 
         let fired = fairness.served(&component);
         let mut starved = BTreeSet::new();
@@ -34,5 +32,16 @@ impl Exploration {
             }
         }
         starved.into_iter().map(|it| engine.show_timer(it)).collect()
+    }
+
+    /// A fair end component in which the property with this index fails.
+    fn violating_component(&self, fairness: Fairness<'_>, property: usize) -> Option<Vec<u32>> {
+        if let Some(sending) = self.sending.get(&property) {
+            return sending.component(fairness);
+        }
+        let goal = self.graph.where_holds(property);
+        let must_last = self.lasting.contains(&property);
+        let within = (0..self.graph.states()).filter(|&it| must_last || !goal[it as usize]);
+        fairness.component(within.collect(), &goal)
     }
 }

@@ -15,6 +15,9 @@
 //!   crash. A step has no output until its commit is complete. So a crash during the commit is
 //!   modelled as a crash before the step. If the step handled a request, that request is used up.
 //!
+//! In an *overlay*, the protocol changes its own view, as in a `Driver`. The failure detector is then off,
+//! unless it may make mistakes. Any view counts as correct there.
+//!
 //! Liveness checks assume that the failure detector is eventually right, although messages may be
 //! lost for ever. A view is *correct* if it lists exactly the other running nodes. A state is
 //! [*settled*](Hosting::is_settled) if every node has started, all views are correct, and no
@@ -44,12 +47,12 @@ mod safety;
 mod unbounded;
 mod variants;
 
-use rumormill_core::{Neighborhood, Node, Protocol};
+use rumormill_core::{Node, Protocol};
 
 pub(crate) use calls::{Call, Caller, MAX_CALLS};
 pub(crate) use convergence::{Convergence, Divergence, Ending, Refutation};
 pub(super) use detector::PeerList;
-pub(crate) use node::{HostedNode, Input, note_contact, take_reads_view};
+pub(crate) use node::{FirstView, HostedNode, Input, note_contact, take_reads_view};
 pub(crate) use random_walk::WalkCounts;
 pub(crate) use safety::{Failure, SafetyProperties, Violation};
 pub(crate) use unbounded::{Undecided, Verdict};
@@ -64,6 +67,7 @@ use super::{
 };
 use crate::ModelPeer;
 use detector::Membership;
+use node::Keeper;
 
 /// The maximum number of nodes in a hosted world.
 pub(crate) const MAX_NODES: u8 = 5;
@@ -92,6 +96,16 @@ pub(crate) struct Hosting {
     /// exploration fails with [`WorldError::OrderMatters`] if the protocol reacts to view changes,
     /// or depends on the order of its view.
     pub(crate) lazy_views: bool,
+    /// Whether the protocol keeps its own view.
+    pub(crate) is_overlay: bool,
+}
+
+/// The nodes of a hosted world before their start, and what the user asks of them.
+pub(crate) struct Cast<'a, X: Protocol<ModelPeer>> {
+    /// The first view of each node, if the protocol keeps its own.
+    pub(crate) first_views: Option<Vec<FirstView>>,
+    pub(crate) requests: &'a [(u8, X::Request)],
+    pub(crate) caller: Caller<X>,
 }
 
 impl Hosting {
@@ -100,15 +114,13 @@ impl Hosting {
     pub(crate) fn world<X: Protocol<ModelPeer>>(
         self,
         start: impl Fn(u8, Option<&X>) -> X + Send + 'static,
-        requests: &[(u8, X::Request)],
-        caller: Caller<X>,
+        Cast { first_views, requests, caller }: Cast<'_, X>,
         out_of_bounds: Option<Predicate<HostedNode<X>, Caller<X>>>,
     ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
         let peers = || (0..self.nodes).map(ModelPeer);
         let node = |me: ModelPeer| {
             let view = peers().filter(|it| *it != me && !self.cold_start).collect();
-            let host = HostedNode::new(me.0, start(me.0, None), view, self.lazy_views);
-            Node::new(Neighborhood::new(me, 0), host)
+            self.node(me, start(me.0, None), first_views.as_deref(), view)
         };
         let scheduler = Scheduler::Asynchronous { in_flight: self.in_flight.unwrap_or(usize::MAX) };
         let setting = Setting {
@@ -124,6 +136,21 @@ impl Hosting {
         };
         let recover = move |it: &HostedNode<X>| it.restarted(&start);
         World::builder(setting).hosted(self, HostedNode::access(), Box::new(recover)).build()
+    }
+
+    /// A node before its start. It has `view`, unless the nodes have `first_views` of their own.
+    fn node<X: Protocol<ModelPeer>>(
+        &self,
+        me: ModelPeer,
+        protocol: X,
+        first_views: Option<&[FirstView]>,
+        view: Vec<ModelPeer>,
+    ) -> Node<ModelPeer, HostedNode<X>> {
+        match first_views {
+            Some(all) => HostedNode::in_overlay(me, protocol, all[me.index()].clone()),
+            None if self.lazy_views => HostedNode::node(me, protocol, view, Keeper::Checker),
+            None => HostedNode::node(me, protocol, view, Keeper::Host),
+        }
     }
 
     /// The user's requests, as inputs to their nodes.
@@ -180,6 +207,7 @@ impl Hosting {
             it if !it.alive => it.me.life() > 0,
             it => {
                 self.lazy_views
+                    || self.is_overlay
                     || membership.view_of(it.me).has_peers(steps.machines.parts(local).view)
             }
         };

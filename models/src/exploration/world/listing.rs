@@ -5,6 +5,7 @@
 //! disappear in the *fair world*: the same model with a scheduler that starves no message, timer or
 //! request.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use super::caveats::{USE_FAIRNESS, dropped_messages, starved_timers};
@@ -15,6 +16,7 @@ use super::reconstruct::{IdleTimers, InternedExecution};
 use super::render::lines;
 use super::state::Flight;
 use super::{Engine, ExecutionError, Fault, State, WorldError};
+use crate::ModelPeer;
 use crate::cluster_property::state_lines;
 
 /// The printable form of an execution. `Display` puts a line break before each line, and `{:#}`
@@ -25,11 +27,16 @@ pub(crate) struct Listing {
     pub(crate) lines: Vec<String>,
     /// The fields that each step changed.
     pub(crate) changes: Vec<Vec<String>>,
+    /// The views after each step. The list is empty unless the protocol keeps its own views.
+    pub(crate) views: Vec<Views>,
     /// The final states of the nodes.
     pub(crate) states: Vec<String>,
     /// Caveats and hints, which are printed last.
     pub(crate) notes: Vec<String>,
 }
+
+/// The view of each running node.
+pub(crate) type Views = BTreeMap<ModelPeer, Vec<ModelPeer>>;
 
 /// What an execution is evidence of. This decides which hints follow it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -91,9 +98,29 @@ impl Engine {
         Ok(Listing {
             lines,
             changes: execution.happened.iter().map(|step| self.changes(step)).collect(),
+            views: self.views_after_each(&execution.happened),
             states: self.states(&execution.end),
             notes: Vec::new(),
         })
+    }
+
+    fn views_after_each(&self, happened: &[InternedStep]) -> Vec<Views> {
+        if self.rules.hosting.is_none_or(|it| !it.is_overlay) {
+            return Vec::new();
+        }
+        let mut views = Views::new();
+        let after = |step: &InternedStep| {
+            match step {
+                InternedStep::Acted(acted) => {
+                    let view = self.steps().machines.parts(acted.outcome.local).view.to_vec();
+                    views.insert(acted.node, view);
+                }
+                InternedStep::Crashed { node } => _ = views.remove(node),
+                _ => {}
+            }
+            views.clone()
+        };
+        happened.iter().map(after).collect()
     }
 
     fn still_in_flight(&self, Flight { from, to, message, .. }: Flight) -> String {

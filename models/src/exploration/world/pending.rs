@@ -68,6 +68,15 @@ impl Engine {
         postponed.expect("the state was expanded before, so its steps are cached")
     }
 
+    /// For each action of a state of a hosted world, a state that the action reaches by sending a chosen
+    /// message. `is_chosen` has an entry for each interned message.
+    pub(crate) fn sending(&self, state: &[u8], is_chosen: &[bool]) -> Vec<Option<Vec<u8>>> {
+        let Some(hosting) = &self.rules.hosting else { return Vec::new() };
+        let sending =
+            hosting.sending(&self.rules, &mut self.steps(), &self.decoded(state), is_chosen);
+        sending.expect("the state was expanded before, so its steps are cached")
+    }
+
     /// The interned keys of the timers that any step so far has [postponed](Self::postponed).
     pub(crate) fn ever_postponed(&self) -> Vec<u32> {
         self.steps().ever_postponed.iter().copied().collect()

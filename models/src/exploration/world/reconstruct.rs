@@ -67,6 +67,11 @@ impl RenderedExecution {
     pub(crate) fn steps(&self) -> &[RenderedStep] {
         &self.steps
     }
+
+    /// If the run ends in a cycle, the index of the cycle's first step.
+    pub(crate) fn back_to(&self) -> Option<usize> {
+        self.back_to
+    }
 }
 
 impl Engine {

@@ -37,10 +37,11 @@ pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
 
 /// Accessors for `HostedNode`, which wraps a user's protocol to model a cluster member.
 ///
-/// `view` returns the peers that the member believes to be running. `answered` returns a bit for
+/// `view` returns the peers that the member believes to be running, unless the `Node` stores them.
+/// `answered` returns a bit for
 /// each request that it has answered. The other functions build the wrapper's internal requests.
 pub(super) struct HostAccess<X: Protocol<ModelPeer>> {
-    pub(super) view: fn(&X) -> &[ModelPeer],
+    pub(super) view: fn(&X) -> Option<&[ModelPeer]>,
     pub(super) set_view: fn(Vec<ModelPeer>) -> X::Request,
     pub(super) change: fn(Change<ModelPeer>) -> X::Request,
     pub(super) answered: fn(&X) -> u32,
@@ -202,7 +203,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             }
             NodeInput::Restart(next) => {
                 let protocol = self.recover.as_ref()?(&local.node.protocol);
-                *local = Local::unstarted(Node::new(Neighborhood::new(next, 0), protocol));
+                let view = Neighborhood::new(next, local.node.neighborhood.capacity());
+                *local = Local::unstarted(Node::new(view, protocol));
                 return None;
             }
             NodeInput::View(view) => Event::Request((self.host.as_ref()?.set_view)(view.to_vec())),
@@ -371,7 +373,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
 
     fn parts(&self, local: u32) -> LocalParts<'_> {
         let Local { node, application, .. } = self.locals.value(local);
-        let hosted = self.host.as_ref().map(|host| (host.view)(&node.protocol));
+        let hosted = self.host.as_ref().and_then(|host| (host.view)(&node.protocol));
         let view = hosted.unwrap_or(node.neighborhood.peers());
         LocalParts { protocol: &node.protocol, view, application }
     }

@@ -26,6 +26,13 @@ impl Distribution {
         self.total += 1;
     }
 
+    /// Adds the entries of another distribution.
+    pub(crate) fn merge(&mut self, other: &Self) {
+        self.counts.resize(self.counts.len().max(other.counts.len()), 0);
+        self.counts.iter_mut().zip(&other.counts).for_each(|(count, more)| *count += more);
+        self.total += other.total;
+    }
+
     /// The number of entries.
     #[must_use]
     pub fn total(&self) -> u64 {

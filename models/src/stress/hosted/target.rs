@@ -182,6 +182,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
     ) -> Vec<bool> {
         let cluster = ClusterState {
             nodes: nodes.iter().map(|node| (node.id(), Self::state(node))).collect(),
+            views: None,
             requests: requests.iter().map(|&index| &self.requests[index].1).collect(),
             answers: answers.values().filter_map(|it| it.notice.downcast_ref()).collect(),
             waiting_calls,

@@ -35,9 +35,19 @@ impl Environment<'_> {
             return self.verify_ignores_changes(steps, local).map(|()| Vec::new());
         }
         let view = steps.machines.parts(local).view;
+        if self.hosting.is_overlay {
+            let suspects = view.iter().filter(|_| self.hosting.false_suspicions);
+            return Ok(suspects.copied().map(Change::Down).collect());
+        }
         let mut changes = self.membership.changes(steps.summary(local).me, view);
         changes.retain(|it| self.hosting.false_suspicions || !self.membership.is_mistake(*it));
         Ok(changes)
+    }
+
+    /// Whether a change is a mistake of the failure detector. The views of an overlay need no detector,
+    /// so all its changes count as mistakes.
+    pub(super) fn is_mistake(&self, change: Change<ModelPeer>) -> bool {
+        self.hosting.is_overlay || self.membership.is_mistake(change)
     }
 
     /// The possible identities of a node after a restart: at the same address or, if allowed, at a

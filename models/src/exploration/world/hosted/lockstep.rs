@@ -1,9 +1,9 @@
 //! Hosted nodes in lockstep rounds. No adversary has a choice there, so the model is a Markov chain,
 //! and each probability is a single number.
 
-use rumormill_core::{Bias, Neighborhood, Node, Protocol};
+use rumormill_core::{Bias, Neighborhood, Protocol};
 
-use super::{Caller, HostedNode, Hosting};
+use super::{Caller, Cast, HostedNode, Hosting};
 use crate::ModelPeer;
 use crate::world::lockstep::RoundLimit;
 use crate::world::{Fault, Predicate, Scheduler, Setting, World, WorldError};
@@ -12,21 +12,19 @@ use crate::world::{Fault, Predicate, Scheduler, Setting, World, WorldError};
 const MAX_EVENTS: usize = 500;
 
 impl Hosting {
-    /// Builds a world whose nodes start together with correct views, and get all requests at once.
+    /// Builds a world whose nodes start together with correct or first views, and get all requests at once.
     /// Its only faults are random losses. A round can have up to `max_paths` outcomes.
     pub(crate) fn in_lockstep<X: Protocol<ModelPeer>>(
         self,
         start: impl Fn(u8) -> X,
-        requests: &[(u8, X::Request)],
-        caller: Caller<X>,
+        Cast { first_views, requests, caller }: Cast<'_, X>,
         loss: Bias,
         stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
         max_paths: usize,
     ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
         let nodes = Neighborhood::complete((0..self.nodes).map(ModelPeer)).map(|view| {
             let me = view.me();
-            let host = HostedNode::new(me.0, start(me.0), view.peers().to_vec(), false);
-            Node::new(Neighborhood::new(me, 0), host)
+            self.node(me, start(me.0), first_views.as_deref(), view.peers().to_vec())
         });
         let mut setting = Setting::new(nodes.collect(), caller, Scheduler::Lockstep);
         setting.first_requests = self.inputs(requests);

@@ -116,6 +116,28 @@ impl Hosting {
         Ok(Moves::of(self, rules, steps, state)?.list.into_iter().map(timers).collect())
     }
 
+    /// For each action in the order of [`expand`](Self::expand), a state that it reaches by sending a
+    /// chosen message. A message to a crashed node counts, although it is never in flight.
+    pub(in crate::exploration::world) fn sending(
+        &self,
+        rules: &Rules,
+        steps: &mut Steps,
+        state: &State,
+        is_chosen: &[bool],
+    ) -> Result<Vec<Option<Vec<u8>>>, WorldError> {
+        let moves = Moves::of(self, rules, steps, state)?;
+        let sends =
+            |it: &&Outcome| it.sends.iter().any(|(_, message)| is_chosen[*message as usize]);
+        let successor = |Move { kind, result, .. }: &Move| {
+            let Consequence::Step { node, variant, .. } = result else { return Ok(None) };
+            let Some(outcome) = variant.outcomes.iter().find(sends) else { return Ok(None) };
+            let mut after = Vec::new();
+            moves.encode(&rules.before_step(steps, state, *kind)?, *node, outcome, &mut after);
+            Ok(Some(after))
+        };
+        moves.list.iter().map(successor).collect()
+    }
+
     /// Finds the first action that leads from `state` to `goal`, and returns its steps.
     ///
     /// If the two states are equal, the result also has every timer that fires without changing the
@@ -176,10 +198,10 @@ impl<'a> Moves<'a> {
 
     /// The distinct labels of the moves.
     pub(super) fn labels(&self) -> Vec<Label> {
-        // Moves with a wrong view can be skipped: each has the same label as a move with the
+        // Steps with a wrong view can be skipped: each has the same label as a step with the
         // correct view.
-        let mut labels =
-            Vec::from_iter(self.list.iter().filter(|it| !it.is_mistake).map(Move::label));
+        let has_own_label = |it: &&Move| !it.is_mistake || it.kind == CHANGE;
+        let mut labels = Vec::from_iter(self.list.iter().filter(has_own_label).map(Move::label));
         labels.dedup();
         labels
     }
@@ -227,8 +249,6 @@ impl<'a> Moves<'a> {
     }
 
     fn changes(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
-        // A wrong change needs no `is_mistake` flag, because liveness checks already ignore states
-        // in which a view is wrong.
         for change in self.environment.view_changes(steps, self.local(node))? {
             self.step(steps, CHANGE, node, NodeInput::Change(change))?;
         }
@@ -289,11 +309,14 @@ impl<'a> Moves<'a> {
         node: u8,
         input: NodeInput,
     ) -> Result<(), WorldError> {
+        // Outside an overlay, a wrong change needs no flag, because liveness checks already ignore
+        // states in which a view is wrong.
+        let is_suspicion = kind == CHANGE && self.environment.hosting.is_overlay;
         for (index, it) in
             self.environment.variants(steps, self.local(node), input)?.iter().enumerate()
         {
             let result = Consequence::Step { node, input, variant: it.clone() };
-            self.list.push(Move { kind, is_mistake: index > 0, result });
+            self.list.push(Move { kind, is_mistake: index > 0 || is_suspicion, result });
         }
         Ok(())
     }

@@ -3,16 +3,20 @@
 //! other protocol.
 //!
 //! The host keeps the *view* (the peers believed to be running), and a record of the *calls* (the
-//! requests that expect an answer).
+//! requests that expect an answer). In an *overlay*, the protocol keeps the view itself, and the
+//! enclosing `Node` stores it.
 
 use std::cell::Cell;
+use std::convert::identity;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use rumormill_core::cluster::MAX_MEMBERS;
 use rumormill_core::cluster::hosting::Problem;
 use rumormill_core::unstable::hosting::run_hosted;
-use rumormill_core::{CallId, Change, Context, Effect, Neighborhood, Protocol};
+use rumormill_core::{
+    CallId, Change, Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Wiring,
+};
 use serde::{Deserialize, Serialize};
 
 use super::Call;
@@ -40,6 +44,9 @@ pub(crate) fn note_contact() {
 const CONTACT: &str = "has called `to_contact`, but a node drops messages to contacts, and the model has \
     none; send to the peer itself, and compare addresses with `shares_place_with`";
 
+const KEEP_VIEWS: &str =
+    "to check a protocol that keeps its own neighbours, give the check a `topology`";
+
 /// A protocol with the state that its host keeps for it. `Debug` prints only the protocol.
 ///
 /// The view is kept here, because the enclosing `Node` would update it too early. A `Node` switches
@@ -55,9 +62,29 @@ pub(crate) struct HostedNode<X: Protocol<ModelPeer>> {
     /// A description of the protocol's panic or forbidden operation; `None` if there was none.
     pub(crate) misbehavior: Option<String>,
     view: Vec<ModelPeer>,
-    /// Whether the view is cleared after each step. The checker then supplies a view before every
-    /// step, so views do not multiply the stored states.
-    is_lazy: bool,
+    keeper: Keeper,
+}
+
+/// Who keeps the view. Stored traces encode the first two variants as `false` and `true`.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Keeper {
+    Host,
+    /// The view is cleared after each step. The checker supplies a view before every step, so views do
+    /// not multiply the stored states.
+    Checker,
+    Protocol {
+        first_view: FirstView,
+        /// The number of first neighbours whose addition the `Node` has yet to report.
+        unreported: usize,
+    },
+}
+
+/// The view with which a node of an overlay starts: a random subset of the candidates.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct FirstView {
+    pub(crate) candidates: Vec<ModelPeer>,
+    pub(crate) size: usize,
+    pub(crate) capacity: u32,
 }
 
 /// What the world can ask of a hosted node, besides starts, messages and timers.
@@ -78,8 +105,31 @@ pub(crate) enum Input<X: Protocol<ModelPeer>> {
 type Cx<'a, X> = Context<'a, ModelPeer, X>;
 
 impl<X: Protocol<ModelPeer>> HostedNode<X> {
-    pub(super) fn new(node: u8, protocol: X, view: Vec<ModelPeer>, is_lazy: bool) -> Self {
-        Self { node, protocol, calls: Vec::new(), misbehavior: None, view, is_lazy }
+    /// A node whose view the host or the checker keeps.
+    pub(super) fn node(
+        me: ModelPeer,
+        protocol: X,
+        view: Vec<ModelPeer>,
+        keeper: Keeper,
+    ) -> Node<ModelPeer, Self> {
+        let host =
+            Self { node: me.0, protocol, calls: Vec::new(), misbehavior: None, view, keeper };
+        Node::new(Neighborhood::new(me, 0), host)
+    }
+
+    /// A node whose protocol keeps the view.
+    pub(super) fn in_overlay(
+        me: ModelPeer,
+        protocol: X,
+        first_view: FirstView,
+    ) -> Node<ModelPeer, Self> {
+        let neighborhood = Neighborhood::new(me, first_view.capacity);
+        let keeper = Keeper::Protocol { first_view, unreported: 0 };
+        Node { neighborhood, ..Self::node(me, protocol, Vec::new(), keeper) }
+    }
+
+    pub(crate) fn is_in_overlay(&self) -> bool {
+        matches!(self.keeper, Keeper::Protocol { .. })
     }
 
     /// The node's next incarnation, before it starts.
@@ -98,7 +148,7 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
 
     pub(super) fn access() -> HostAccess<Self> {
         HostAccess {
-            view: |host| &host.view,
+            view: |host| (!host.is_in_overlay()).then_some(&host.view),
             set_view: Input::View,
             change: Input::Change,
             answered: |host| {
@@ -112,40 +162,60 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
         }
     }
 
-    /// Runs a handler of the user's protocol. The handler must not panic, change its neighbours, or
-    /// call `to_contact`. A violation is recorded in `misbehavior`, where a built-in invariant
-    /// finds it.
+    /// Runs a handler of the user's protocol. The handler must not panic or call `to_contact`. Outside an
+    /// overlay, it must not change its neighbours. A violation is recorded in `misbehavior`, where a
+    /// built-in invariant finds it.
     fn step(&mut self, context: &mut Cx<'_, Self>, handler: impl FnOnce(&mut X, &mut Cx<'_, X>)) {
-        let mut view = Neighborhood::new(context.me(), MAX_MEMBERS);
-        for &peer in &self.view {
-            let _the_detector_gives_valid_views = view.add(peer);
-        }
-        if self.is_lazy {
-            self.view.clear();
-        }
         USES_CONTACT.set(false);
-        let run = || {
-            READS_VIEW.with(|flag| {
-                run_hosted(context, &view, flag, |context| handler(&mut self.protocol, context))
-            })
+        let run = || match self.is_in_overlay() {
+            true => self.run_in_overlay(context, handler),
+            false => self.run_with_view(context, handler),
         };
         match catch_unwind(AssertUnwindSafe(run)) {
-            Ok(_) if USES_CONTACT.get() => self.misbehavior = Some(CONTACT.into()),
-            Ok(effects) if effects.overflow() > 0 => {
-                self.misbehavior = Some(Problem::Refused.to_string());
-            }
-            Ok(mut effects) => effects.drain().for_each(|effect| match effect {
-                Effect::Send { to, message } => context.send(message, &to),
-                Effect::Arm { timer, after } => context.set_timer(after, timer),
-                Effect::Disarm { timer } => context.cancel_timer(timer),
-                Effect::Notify(notice) => context.notify(notice),
-            }),
+            Ok(()) if USES_CONTACT.get() => self.misbehavior = Some(CONTACT.into()),
+            Ok(()) => {}
             Err(cause) => match panic_message(&*cause) {
                 Some(message) => self.misbehavior = Some(format!("has panicked: {message}")),
                 // A panic without a message comes from the checker, so pass it on. The checker uses
                 // it to abort a handler that draws random numbers for ever.
                 None => resume_unwind(cause),
             },
+        }
+    }
+
+    fn run_in_overlay(
+        &mut self,
+        context: &mut Cx<'_, Self>,
+        handler: impl FnOnce(&mut X, &mut Cx<'_, X>),
+    ) {
+        let wiring = Wiring { message: identity, timer: identity, route: Route::Application };
+        context.layer(&mut Pending::new(), wiring, |context| handler(&mut self.protocol, context));
+    }
+
+    fn run_with_view(
+        &mut self,
+        context: &mut Cx<'_, Self>,
+        handler: impl FnOnce(&mut X, &mut Cx<'_, X>),
+    ) {
+        let mut view = Neighborhood::new(context.me(), MAX_MEMBERS);
+        for &peer in &self.view {
+            let _the_detector_gives_valid_views = view.add(peer);
+        }
+        if self.keeper == Keeper::Checker {
+            self.view.clear();
+        }
+        let mut effects = READS_VIEW.with(|flag| {
+            run_hosted(context, &view, flag, |context| handler(&mut self.protocol, context))
+        });
+        if effects.overflow() > 0 {
+            self.misbehavior = Some(format!("{}; {KEEP_VIEWS}", Problem::Refused));
+        } else if !USES_CONTACT.get() {
+            effects.drain().for_each(|effect| match effect {
+                Effect::Send { to, message } => context.send(message, &to),
+                Effect::Arm { timer, after } => context.set_timer(after, timer),
+                Effect::Disarm { timer } => context.cancel_timer(timer),
+                Effect::Notify(notice) => context.notify(notice),
+            });
         }
     }
 }
@@ -157,7 +227,20 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for HostedNode<X> {
     type Notice = X::Notice;
 
     fn on_start(&mut self, context: &mut Cx<'_, Self>) {
+        if let Keeper::Protocol { first_view, unreported } = &mut self.keeper {
+            for peer in context.choose(&first_view.candidates, first_view.size) {
+                *unreported += usize::from(context.add_neighbor(peer).is_ok());
+            }
+        }
         self.step(context, X::on_start);
+    }
+
+    /// Only the view of an overlay changes here. A `Driver` does not report the first neighbours.
+    fn on_neighbor(&mut self, context: &mut Cx<'_, Self>, change: Change<ModelPeer>) {
+        match &mut self.keeper {
+            Keeper::Protocol { unreported: unreported @ 1.., .. } => *unreported -= 1,
+            _ => self.step(context, |it, context| it.on_neighbor(context, change)),
+        }
     }
 
     fn on_message(&mut self, context: &mut Cx<'_, Self>, from: ModelPeer, message: X::Message) {
@@ -195,6 +278,9 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for HostedNode<X> {
             }
             Input::Lost(_) => {}
             Input::View(view) => self.view = view,
+            Input::Change(change) if self.is_in_overlay() => {
+                _ = context.remove_failed(change.peer())
+            }
             Input::Change(change) => {
                 apply(&mut self.view, change);
                 self.step(context, |it, context| it.on_neighbor(context, change));

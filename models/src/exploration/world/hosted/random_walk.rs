@@ -210,7 +210,7 @@ impl Chooser<'_> {
 
 impl Class {
     fn of(label: Label, moves: &Moves<'_>) -> Self {
-        let is_mistake = |(_, change)| moves.environment.membership.is_mistake(change);
+        let is_mistake = |(_, change)| moves.environment.is_mistake(change);
         match label.kind {
             Kind::Deliver(_) => Self::Delivery,
             Kind::DeliverCopy(_) => Self::Duplicate,

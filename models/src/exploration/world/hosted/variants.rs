@@ -72,7 +72,7 @@ impl Environment<'_> {
         input: NodeInput,
     ) -> Result<Vec<Variant>, WorldError> {
         let chooses_view = match input {
-            NodeInput::Start => true,
+            NodeInput::Start => !self.hosting.is_overlay,
             NodeInput::Restart(_) => false,
             _ => self.hosting.lazy_views,
         };

@@ -220,8 +220,9 @@ impl<'a> Locals<'a> {
 
     fn number_membership(&mut self, mut membership: Membership) -> u32 {
         // With false suspicions, a node may believe any peer to be up or down, whether or not it is
-        // running. So treat all nodes as running, which merges equivalent states.
-        if self.engine.hosting().false_suspicions && !self.is_calm {
+        // running. An overlay has no detector. So treat all nodes as running, which merges equivalent states.
+        let hosting = self.engine.hosting();
+        if (hosting.false_suspicions || hosting.is_overlay) && !self.is_calm {
             membership.running = membership.current;
         }
         self.memberships.number(membership)

@@ -1,0 +1,152 @@
+//! The initial views of a protocol that keeps its own neighbours, such as an overlay or peer sampling.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use rumormill_core::{Neighborhood, Peer, Protocol};
+
+use super::rounds::catching;
+use super::{CheckError, ClusterCheck};
+use crate::ModelPeer;
+use crate::simulate::{below, seeded};
+use crate::world::hosted::FirstView;
+
+/// An arbitrary constant that makes a simulation's random views independent of its other draws.
+const STREAM: u64 = 0x7669_6577 << 32;
+
+/// The views with which the nodes of a check start; see [`ClusterCheck::topology`].
+///
+/// A *view* is a node's list of neighbours. Nodes are numbered from 0.
+#[derive(Clone)]
+pub struct Topology(Shape);
+
+#[derive(Clone)]
+enum Shape {
+    Listed(Arc<dyn Fn(u32, u32) -> Vec<u32> + Send + Sync>),
+    Random { size: u32 },
+}
+
+impl Topology {
+    /// Each node knows the next `successors` nodes of a ring, or all others if there are fewer.
+    #[must_use]
+    pub fn ring(successors: u32) -> Self {
+        Self::from_fn(move |node, nodes| {
+            (1..=successors.min(nodes - 1)).map(|step| (node + step) % nodes).collect()
+        })
+    }
+
+    /// Each node knows only node 0, the seed. The seed knows no node.
+    #[must_use]
+    pub fn star() -> Self {
+        Self::from_fn(|node, _| Vec::from_iter((node > 0).then_some(0)))
+    }
+
+    /// Each node knows `size` others, or all others if there are fewer. They are drawn uniformly.
+    ///
+    /// `explore` covers all such views, and `exact` averages over them. `simulate` draws them anew for
+    /// each seed.
+    #[must_use]
+    pub fn random(size: u32) -> Self {
+        Self(Shape::Random { size })
+    }
+
+    /// The function gets the number of a node and the size of the cluster, and returns that node's view.
+    #[must_use]
+    pub fn from_fn(view: impl Fn(u32, u32) -> Vec<u32> + Send + Sync + 'static) -> Self {
+        Self(Shape::Listed(Arc::new(view)))
+    }
+}
+
+impl fmt::Debug for Topology {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Topology").finish_non_exhaustive()
+    }
+}
+
+impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
+    /// Lets the protocol keep its own neighbours, as it does in a
+    /// [`Driver`](rumormill_core::driver::Driver). Each node starts with its view of the topology, and can
+    /// hold up to `capacity` peers. No member list feeds the views, and predicates can
+    /// [see](crate::ClusterState::views) them.
+    ///
+    /// A restarted node begins with such a view again, which names the first process of each peer.
+    /// [`false_suspicions`](Self::false_suspicions) is off unless you set it. `stress` refuses the check.
+    #[doc(alias("overlay", "views", "degree"))]
+    pub fn topology(mut self, topology: Topology, capacity: u32) -> Self {
+        self.overlay = Some(Overlay { topology, capacity });
+        self.hosting.is_overlay = true;
+        self.hosting.false_suspicions = self.chosen_suspicions.unwrap_or(false);
+        self
+    }
+}
+
+/// A topology, with the capacity of its views.
+#[derive(Clone)]
+pub(super) struct Overlay {
+    topology: Topology,
+    capacity: u32,
+}
+
+impl Overlay {
+    /// The first view of each node of a model.
+    pub(super) fn first_views(&self, nodes: u8) -> Result<Vec<FirstView>, CheckError> {
+        let first_view = |node: u8| {
+            let view = self.view(node.into(), nodes.into(), &mut |size| {
+                (0..nodes.into()).filter(|it| *it != u32::from(node)).take(size).collect()
+            })?;
+            let candidates = match self.topology.0 {
+                Shape::Listed(_) => view.peers().iter().map(|it| ModelPeer(*it as u8)).collect(),
+                Shape::Random { .. } => {
+                    (0..nodes).filter(|it| *it != node).map(ModelPeer).collect()
+                }
+            };
+            Ok(FirstView { candidates, size: view.peers().len(), capacity: self.capacity })
+        };
+        catching(|| (0..nodes).map(first_view).collect())
+    }
+
+    /// The first view of each node of a simulation.
+    pub(super) fn draw(&self, nodes: u32, seed: u64) -> Result<Vec<Neighborhood<u32>>, CheckError> {
+        let mut source = seeded(seed ^ STREAM);
+        let view = |node| {
+            self.view(node, nodes, &mut |size| {
+                let mut peers = BTreeSet::new();
+                while peers.len() < size {
+                    let other = below(&mut source, u64::from(nodes - 1)) as u32;
+                    peers.insert(other + u32::from(other >= node));
+                }
+                peers.into_iter().collect()
+            })
+        };
+        (0..nodes).map(view).collect()
+    }
+
+    /// The validated view of a node. `pick` returns the given number of other nodes, for a random view.
+    fn view(
+        &self,
+        node: u32,
+        nodes: u32,
+        pick: &mut dyn FnMut(usize) -> Vec<u32>,
+    ) -> Result<Neighborhood<u32>, CheckError> {
+        let peers = match &self.topology.0 {
+            Shape::Listed(view) => view(node, nodes),
+            Shape::Random { size } => pick((nodes - 1).min(*size) as usize),
+        };
+        let refusal = |reason| CheckError::InvalidTopology { node, reason };
+        if peers.len() > self.capacity as usize {
+            let (size, capacity) = (peers.len(), self.capacity);
+            return Err(refusal(format!("has {size} peers, but a capacity of {capacity}")));
+        }
+        let mut view = Neighborhood::new(node, self.capacity);
+        for peer in peers {
+            if peer >= nodes {
+                return Err(refusal(format!(
+                    "names node {peer}, but there are only {nodes} nodes"
+                )));
+            }
+            view.add(peer).map_err(|why| refusal(format!("cannot take node {peer}: {why}")))?;
+        }
+        Ok(view)
+    }
+}
