@@ -1,5 +1,7 @@
-# A sweep in 16 shards as an indexed Job. Needed: an image with the command `rumormill`, and a volume that
-# all pods can write to.
+# A sweep in 16 shards as an indexed Job. It needs a ReadWriteMany volume, and an image with the simulator,
+# which the agent's image lacks. Build that image in the root of the project:
+#
+#   podman build --file deploy/Containerfile --build-arg FEATURES=command --tag rumormill-sweep:0.1.6 .
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -12,9 +14,11 @@ spec:
   template:
     spec:
       restartPolicy: Never
+      securityContext:
+        fsGroup: 65532     # lets the image's user write to a new volume
       containers:
         - name: shard
-          image: rumormill:0.1.6       # a fixed version: a node pulls it only once, and all shards are equal
+          image: rumormill-sweep:0.1.6 # a fixed version: a node pulls it only once, and all shards are equal
           imagePullPolicy: IfNotPresent
           resources:
             requests: { cpu: "2", memory: 1Gi }

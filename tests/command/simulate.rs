@@ -371,7 +371,7 @@ fn the_scripts_run_every_shard_of_their_sweep() {
     // `latest` is pulled at each start, and may change between two shards.
     let version = env!("CARGO_PKG_VERSION");
     assert!(
-        kubernetes.contains(&format!("image: rumormill:{version} "))
+        kubernetes.contains(&format!("image: rumormill-sweep:{version} "))
             && !kubernetes.contains("latest")
     );
     assert!(command(slurm).contains("--threads \"${SLURM_CPUS_PER_TASK:-1}\""));
