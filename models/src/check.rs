@@ -14,6 +14,7 @@ mod page;
 mod report;
 mod rounds;
 mod sample;
+mod settling;
 mod silence;
 mod simulate;
 pub(crate) mod start;
@@ -104,6 +105,8 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     requests: Vec<(u8, X::Request)>,
     properties: Vec<ClusterProperty<P, X>>,
     bounds: Vec<Bound<X>>,
+    /// Whether runs go on outside the bounds, where only the failure detector's mistakes end.
+    passes_bounds: bool,
     calls: Calls<P, X>,
     hosting: Hosting,
     overlay: Option<Overlay>,
@@ -146,6 +149,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             requests: Vec::new(),
             properties: Vec::new(),
             bounds: Vec::new(),
+            passes_bounds: false,
             calls: Calls::default(),
             hosting: Hosting {
                 nodes: 3,
@@ -252,15 +256,20 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// For `explore` and `sample`: follows a run only while the state of each running node satisfies the
-    /// predicate, such as "no term above 2". This makes a protocol with a growing counter finite.
+    /// For `explore` and `sample`: makes a protocol with a growing counter finite, by a predicate on the
+    /// state of each running node, such as "no term above 2". The summary names the bound.
     ///
-    /// Properties are checked only in states inside the bound. Even the state in which a run first
+    /// **For safety properties**, a run ends where it leaves the bound. Even the state in which it first
     /// exceeds the bound is skipped. So make the bound wider than the invariants: the invariant
     /// `count <= 2` cannot fail under the bound `count <= 2`.
     ///
-    /// The summary names the bound. `explore` refuses liveness properties together with a bound.
-    /// A panic of this predicate fails the check.
+    /// **For `eventually_always` and `eventually_silent`**, a run goes on outside the bound, with loss,
+    /// requests and the remaining restarts. Only the failure detector makes no new mistakes there. The check
+    /// passes only if that search ends by itself. If the counter keeps growing without faults, the error is
+    /// [`CheckError::Unsettled`].
+    ///
+    /// `explore` refuses `eventually_always_if_random` together with a bound. A panic of this predicate
+    /// fails the check.
     #[doc(alias("constraint", "within_boundary"))]
     pub fn bound(
         mut self,

@@ -23,6 +23,7 @@
 mod adjacency;
 pub mod check;
 mod cluster_property;
+mod durations;
 pub mod experiments;
 mod exploration;
 pub mod linearizability;

@@ -13,6 +13,7 @@ use super::model::{
     FIRST_OWN, HostedProperty, HostedState, HostedWorld, NO_PANIC, has_panicked, misbehavior,
     trace_title,
 };
+use super::report::attach_growth;
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
 use crate::explore::PropertyKind::{AgainIfFair, Always, Sometimes};
@@ -153,12 +154,17 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
     }
 
-    fn graph(&self, world: &HostedWorld<X>, limits: Limits) -> Result<Exploration, CheckError> {
+    pub(super) fn graph(
+        &self,
+        world: &HostedWorld<X>,
+        limits: Limits,
+    ) -> Result<Exploration, CheckError> {
         let properties = self.graph_properties();
         let limits = Limits { first_refutation: true, ..limits };
         match catch_unwind(AssertUnwindSafe(|| explore(world, &properties, limits))) {
             Ok(explored) => {
-                let mut explored = explored?;
+                let mut explored =
+                    explored.inspect_err(|it| attach_growth(*it, world.engine().growth()))?;
                 if first_refuted(&explored).is_none() {
                     self.judge_silence(world, &mut explored, 0..properties.len())?;
                 }
@@ -205,7 +211,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         // satisfy a `sometimes` property.
         let within_bounds =
             |property: HostedProperty<X>| {
-                let Some(is_outside) = self.out_of_bounds() else { return property };
+                let Some(is_outside) = self.out_of_bounds().filter(|_| !self.passes_bounds) else {
+                    return property;
+                };
                 let Property { name, notion, holds } = property;
                 Property::new(name, notion, move |at| {
                     if is_outside(at) { notion == Always } else { holds(at) }

@@ -10,6 +10,7 @@ use super::bounded::violation;
 use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
 use super::rounds::{Rounds, Timing, catching};
 use super::{CheckError, ClusterCheck, within};
+use crate::durations::{Durations, rounds_of};
 use crate::exact::{Answer, Effort, Exact, Reward};
 use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{ExploreError, Limits, explore};
@@ -22,6 +23,12 @@ use crate::{ClusterProperty, ModelPeer, Weight};
 /// With one random message from each node, a round of seven nodes has 280,000 outcomes.
 const MAX_NODES: u8 = 6;
 const MAX_ROUNDS: usize = 1000;
+/// The most rounds for which a timer may wait. Each of them is a further state of its node.
+const MAX_WAIT: u32 = 1000;
+/// While timers wait, nearly every state has new states of single nodes, which are far larger.
+const MAX_WAITING_STATES: usize = 1_000_000;
+/// Views change in large cycles, whose fractions have thousands of digits, and take minutes.
+const OVERLAY_EFFORT: Effort = Effort { exact_transitions: 1000 };
 /// Longer fractions are printed only as decimals.
 const MAX_FRACTION_LENGTH: usize = 24;
 /// Six decimal places round away a difference of up to this size.
@@ -42,6 +49,7 @@ struct Distribution {
     within: Vec<Answer>,
     ever: Answer,
     mean: Answer,
+    timers: Durations<String>,
 }
 
 impl Probabilities {
@@ -75,12 +83,16 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
     /// predicate is evaluated after the requests, and after each round. No other property is checked.
     ///
+    /// With a [`round_length`](Self::round_length), timers wait for their durations. Without one, the
+    /// printed result begins with a warning if timers of different durations have fired.
+    ///
     /// The protocol must have finitely many states; [`bound`](Self::bound) does not apply.
     ///
     /// # Errors
     /// - No property has this name, the property is an invariant, or a setting is invalid.
     /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
     /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
+    /// - A timer waits for over 1,000 rounds, or the waiting needs over a million states.
     #[doc(alias("probability", "expected"))]
     pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
         let goal = self.property_named(property)?;
@@ -104,30 +116,57 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         self.require_room(hosting)?;
         let holds = goal.holds.clone();
         let ends = move |at: &HostedState<'_, X>| misbehavior(at).is_some() || holds(&cluster(at));
-        let world = self.in_lockstep(hosting, &self.requests, Some(Box::new(ends.clone())))?;
+        let waits_too_long = |at: &HostedState<'_, X>| {
+            at.locals().flat_map(|it| &it.timers).any(|timer| timer.earliest > MAX_WAIT)
+        };
+        let has_ended = ends.clone();
+        let stop = move |at: &HostedState<'_, X>| has_ended(at) || waits_too_long(at);
+        let world = self.in_lockstep(hosting, &self.requests, Some(Box::new(stop)))?;
         let properties = [
             HostedProperty::<X>::new(KEEPS_RULES, Always, |at| misbehavior(at).is_none()),
             HostedProperty::<X>::new(goal.name, Sometimes, ends),
         ];
-        let explored =
-            match explore(&world, &properties, Limits { first_refutation: true, ..self.limits }) {
-                Err(ExploreError::Nothing) => return Ok(without_rounds(&world, rounds)?),
-                Err(ExploreError::World(WorldError::NotInLockstep)) => {
-                    return Err(CheckError::RoundTooLarge);
-                }
-                Err(ExploreError::Incomplete { .. }) => return Err(CheckError::TooManyStates),
-                result => result?,
-            };
+        let states = if self.rounds.length.is_some() { MAX_WAITING_STATES } else { usize::MAX };
+        let limits = Limits {
+            first_refutation: true,
+            states: self.limits.states.min(states),
+            ..self.limits
+        };
+        let explored = explore(&world, &properties, limits);
+        let timers = world.engine().durations();
+        let is_incomplete = matches!(explored, Err(ExploreError::Incomplete { .. }));
+        self.require_waits(&timers, if is_incomplete { 1 } else { MAX_WAIT })?;
+        let explored = match explored {
+            Err(ExploreError::Nothing) => return Ok(without_rounds(&world, rounds)?),
+            Err(ExploreError::World(WorldError::NotInLockstep)) => {
+                return Err(CheckError::RoundTooLarge);
+            }
+            Err(ExploreError::Incomplete { .. }) => return Err(CheckError::TooManyStates),
+            result => result?,
+        };
         if !explored.verdicts[0].holds {
             return Err(violation(&world, &explored, &explored.verdicts[0], misbehavior)?);
         }
         // The scheduler has no choices, so the minimum and the maximum equal the uniform answer.
-        let exact = Exact::new(&explored.graph, 1, Effort::default());
+        let effort = if self.overlay.is_some() { OVERLAY_EFFORT } else { Effort::default() };
+        let exact = Exact::new(&explored.graph, 1, effort);
         Ok(Distribution {
             within: exact.within_rounds(rounds).into_iter().map(|it| it.uniform).collect(),
             ever: exact.probability().uniform,
             mean: exact.expected(Reward::Rounds).uniform,
+            timers,
         })
+    }
+
+    /// Fails if a timer waits for more than this many rounds.
+    fn require_waits(&self, timers: &Durations<String>, most: u32) -> Result<(), CheckError> {
+        let Some((timer, duration)) = timers.longest() else { return Ok(()) };
+        let rounds = rounds_of(duration, self.rounds.length()?);
+        if rounds > most {
+            Err(CheckError::LongTimer { timer: timer.into(), rounds })
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails if a node may have no room for a request, after all earlier requests.
@@ -155,7 +194,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ) -> Result<HostedWorld<X>, CheckError> {
         let start = |node| self.start.state(node, None);
         let cast = self.cast(requests)?;
-        let world = hosting.in_lockstep(start, cast, self.rounds.loss, stop, self.limits.states);
+        let world = hosting.in_lockstep(
+            start,
+            cast,
+            self.rounds.loss,
+            self.rounds.length()?,
+            stop,
+            self.limits.states,
+        );
         Ok(world.map_err(ExploreError::from)?)
     }
 }
@@ -171,12 +217,18 @@ fn without_rounds<X: Protocol<ModelPeer>>(
     let ever = Answer::Exact(BigRational::new((*weight.numer()).into(), (*weight.denom()).into()));
     let mean =
         if weight == Weight::ONE { Answer::Exact(BigRational::zero()) } else { Answer::Infinite };
-    Ok(Distribution { within: vec![ever.clone(); rounds + 1], ever, mean })
+    Ok(Distribution {
+        within: vec![ever.clone(); rounds + 1],
+        ever,
+        mean,
+        timers: Durations::default(),
+    })
 }
 
 impl fmt::Display for Probabilities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Distribution { within, ever, mean } = &self.distribution;
+        let Distribution { within, ever, mean, timers } = &self.distribution;
+        self.conditions.warn(f, timers)?;
         writeln!(f, "rounds until `{}`, among {} nodes", self.property, self.nodes)?;
         writeln!(f, "  expected: {}", readable(mean))?;
         for (rounds, probability) in (0_u64..).zip(within) {

@@ -74,8 +74,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let hosting =
             Hosting { lazy_views: hosting.false_suspicions && !hosting.is_overlay, ..hosting };
         let liveness = self.liveness_names().next();
-        if let Some(name) = liveness.filter(|_| !self.bounds.is_empty()) {
-            return Err(CheckError::UndecidableLiveness(name));
+        if liveness.is_some() && !self.bounds.is_empty() {
+            return self.explore_with_bounds(hosting);
         }
         let can_survey = hosting.loss && hosting.in_flight.is_none();
         if let Some(name) = self.random_names().next().filter(|_| !can_survey) {

@@ -110,7 +110,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let limits = self.budget(bounded.states as usize);
         for _ in 0..=MAX_REFINEMENTS {
             let starts = Some(&survey.unvisited[..]);
-            let watch = &mut print_progress(limits);
+            let watch = &mut print_progress(world.engine(), limits);
             let mut explored = match explore_from(&world, starts, &properties, limits, watch) {
                 Ok(explored) => explored,
                 // No start has a successor, and the survey has already checked such states.

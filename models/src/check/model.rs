@@ -76,7 +76,12 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let start = self.start.clone();
         let start = move |node, last: Option<&X>| start.state(node, last);
         let world = hosting.world(start, self.cast(&self.requests)?, self.out_of_bounds());
-        Ok(world.map_err(ExploreError::from)?)
+        let world = world.map_err(ExploreError::from)?;
+        Ok(if self.passes_bounds {
+            world.with_engine(world.engine().passing_bounds())
+        } else {
+            world
+        })
     }
 
     pub(super) fn cast<'a>(

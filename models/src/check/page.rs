@@ -28,7 +28,9 @@ impl CheckError {
     #[must_use]
     pub fn html(&self) -> String {
         match self {
-            Self::Violated(run) => page(&run.report.title, &counterexample(run)),
+            Self::Violated(run) | Self::Unsettled(run) => {
+                page(&run.report.title, &counterexample(run))
+            }
             other => page("The check has failed", &section("Error", &[format!("{other:#}")])),
         }
     }

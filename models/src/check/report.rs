@@ -1,6 +1,6 @@
 //! Why a check did not pass: its counterexamples and errors.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 
 use crate::diagram::draw_svg;
@@ -9,7 +9,7 @@ use crate::linearizability::HistoryError;
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted::Failure;
-use crate::world::{ExecutionError, RenderedExecution};
+use crate::world::{ExecutionError, Growth, RenderedExecution};
 
 /// A run of the model that fails. Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -156,11 +156,11 @@ pub enum CheckError {
          or check it in a `World`"
     )]
     UnsupportedKind(&'static str),
-    /// The named property is a liveness property, which can only be decided on infinite runs. A
-    /// `bound` or a random walk cuts runs short.
+    /// The named property is a liveness property, which a random walk cannot decide. `explore` also
+    /// refuses `eventually_always_if_random` together with a `bound`.
     #[error(
-        "`{0}` is a liveness property, which cannot be decided within a `bound` or by `sample`; \
-         check it with `stress`, or with `explore` and no `bound`"
+        "`{0}` is a liveness property, which `sample` cannot decide, nor `explore` under both random \
+         scheduling and a `bound`; check it with `stress`, or with `explore` as `eventually_always`"
     )]
     UndecidableLiveness(&'static str),
     /// The range of seeds for `sample` or `simulate` is empty.
@@ -259,6 +259,22 @@ pub enum CheckError {
          check it with `explore`"
     )]
     SilenceAsGoal(&'static str),
+    /// A run has left a [`bound`](super::ClusterCheck::bound), and has then not settled although all faults
+    /// had ceased. The liveness properties have no verdict, since the run might still settle later.
+    #[error(transparent)]
+    Unsettled(Box<Counterexample>),
+    /// With its [`round_length`](super::ClusterCheck::round_length), `exact` cannot afford a timer's wait.
+    #[error(
+        "`exact` cannot afford the timer `{timer}`, which waits for {rounds} rounds; use `simulate`, \
+         a longer `round_length`, or a shorter timer"
+    )]
+    #[non_exhaustive]
+    LongTimer {
+        /// The name of the timer.
+        timer: String,
+        /// The number of rounds for which it waits.
+        rounds: u32,
+    },
     /// The explorer cannot listen on its port.
     #[error("cannot serve the explorer: {0}; choose another port, or 0 for any free one")]
     Serve(std::io::ErrorKind),
@@ -277,6 +293,13 @@ thread_local! {
     /// The error of this thread's latest failed search, and what that search has left open. Adding
     /// a field to [`CheckError::Explore`] would be a breaking change.
     static LEFT_OPEN: Cell<Option<(ExploreError, OpenKinds)>> = const { Cell::new(None) };
+    /// The same for the field that was still growing when the search reached its limit.
+    static GROWING: RefCell<Option<(ExploreError, Growth)>> = const { RefCell::new(None) };
+}
+
+/// Makes the text of a search's error name the growing field.
+pub(super) fn attach_growth(error: ExploreError, growth: Option<Growth>) {
+    GROWING.set(growth.map(|it| (error, it)));
 }
 
 impl OpenKinds {
@@ -304,9 +327,17 @@ fn with_advice(error: ExploreError) -> String {
             "\n  no invariant fails in runs of up to {steps}, within the bound `in_flight`"
         );
     }
+    if let Some((_, growth)) = GROWING.with_borrow(Clone::clone).filter(|it| it.0 == error) {
+        text += &format!(
+            "\n  note: {growth}\n  \
+             help: if only faults make `{0}` grow, give it a `bound`\n  \
+             help: if `{0}` grows by design, as a heartbeat does, use `stress` and `simulate`",
+            growth.field
+        );
+    }
     text += "\n  help: use fewer nodes, requests or restarts, or raise `limits`";
     if open.safety {
-        text += "\n  help: for safety, cap a counter that only grows with `bound`, \
+        text += "\n  help: for safety, limit a counter that only grows with `bound`, \
                  or take random walks with `sample`";
     }
     if open.liveness {

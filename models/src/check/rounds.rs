@@ -5,7 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rumormill_core::{Bias, Peer, Protocol, Ticks};
 
-use super::{CheckError, ClusterCheck};
+use super::{CheckError, ClusterCheck, within};
+use crate::durations::{Durations, ENDLESS_ROUND};
 use crate::explore::PropertyKind::Always;
 use crate::random::count;
 use crate::{ClusterProperty, panic_message};
@@ -14,7 +15,9 @@ use crate::{ClusterProperty, panic_message};
 pub(super) struct Rounds {
     pub(super) loss: Bias,
     pub(super) timing: Timing,
-    /// The number of rounds after which a simulated run is abandoned.
+    /// The length of a round in lockstep, if timers wait for their round.
+    pub(super) length: Option<Ticks>,
+    /// The number of rounds after which a run is abandoned.
     pub(super) limit: u32,
 }
 
@@ -26,7 +29,7 @@ pub(super) enum Timing {
 
 impl Default for Rounds {
     fn default() -> Self {
-        Self { loss: Bias::NEVER, timing: Timing::Lockstep, limit: 1000 }
+        Self { loss: Bias::NEVER, timing: Timing::Lockstep, length: None, limit: 1000 }
     }
 }
 
@@ -38,6 +41,14 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
+    /// For `exact` and `simulate`: the length of a round in lockstep. A timer then waits for its duration,
+    /// rounded up to whole rounds. By default, every timer fires in the next round.
+    #[doc(alias("period", "durations"))]
+    pub fn round_length(mut self, length: Ticks) -> Self {
+        self.rounds.length = Some(length);
+        self
+    }
+
     /// For `simulate`: lets timers run for their real durations, instead of in lockstep. A round
     /// then lasts for `period`, and each message takes `latency`. Both must be at least one tick.
     pub fn unsynchronised(mut self, period: Ticks, latency: Ticks) -> Self {
@@ -46,6 +57,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// For `simulate`: the number of rounds after which a run is abandoned. The default is 1,000.
+    /// `explore` gives a run outside a [`bound`](Self::bound) this many rounds to settle.
     pub fn max_rounds(mut self, rounds: u32) -> Self {
         self.rounds.limit = rounds;
         self
@@ -72,6 +84,46 @@ pub(super) fn catching<T>(work: impl FnOnce() -> Result<T, CheckError>) -> Resul
 }
 
 impl Rounds {
+    /// The length of a round in lockstep.
+    pub(super) fn length(&self) -> Result<Ticks, CheckError> {
+        let length = self.length.unwrap_or(ENDLESS_ROUND);
+        within("`round_length`", length.0 as usize, 1..=u32::MAX as usize)?;
+        Ok(length)
+    }
+
+    /// Writes a warning if the rounds have ignored different durations.
+    pub(super) fn warn(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        timers: &Durations<String>,
+    ) -> fmt::Result {
+        let ignores_durations = self.timing == Timing::Lockstep && self.length.is_none();
+        let Some(Ticks(shortest)) = timers.shortest_of_several().filter(|_| ignores_durations)
+        else {
+            return Ok(());
+        };
+        writeln!(
+            f,
+            "warning: every timer has fired in the next round, although their durations differ: {timers}"
+        )?;
+        writeln!(
+            f,
+            "  help: add `round_length(Ticks({shortest}))`, so that longer timers wait for their round"
+        )
+    }
+
+    pub(super) fn describe_timing(&self) -> String {
+        let ticks = |it: Ticks| count(it.0, "tick");
+        match (self.timing, self.length) {
+            (Timing::Lockstep, None) => "lockstep rounds".into(),
+            (Timing::Lockstep, Some(length)) => format!("lockstep rounds of {}", ticks(length)),
+            (Timing::Unsynchronised { period, latency }, _) => {
+                let [period, latency] = [period, latency].map(ticks);
+                format!("unsynchronised clocks, rounds of {period}, a latency of {latency}")
+            }
+        }
+    }
+
     pub(super) fn describe_loss(&self) -> String {
         match self.loss.numerator() {
             0 => "no loss".into(),
@@ -83,20 +135,8 @@ impl Rounds {
 /// The lines that say what an answer rests on.
 impl fmt::Display for Rounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "  scheduler: {}", self.timing)?;
+        writeln!(f, "  scheduler: {}", self.describe_timing())?;
         writeln!(f, "  with: all requests at the start, {}", self.describe_loss())?;
         write!(f, "  without: a cold start, false suspicions, duplicates, restarts")
-    }
-}
-
-impl fmt::Display for Timing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Lockstep => write!(f, "lockstep rounds"),
-            Self::Unsynchronised { period, latency } => {
-                let [period, latency] = [period, latency].map(|it| count(it.0, "tick"));
-                write!(f, "unsynchronised clocks, rounds of {period}, a latency of {latency}")
-            }
-        }
     }
 }

@@ -10,10 +10,11 @@ use rumormill_core::{CallId, Neighborhood, Node, Protocol};
 
 use super::rounds::{Timing, catching};
 use super::{CheckError, ClusterCheck, Timings, within};
+use crate::durations::Durations;
 use crate::experiments::in_parallel;
 use crate::progress::ProgressPrinter;
 use crate::simulate::{
-    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Setting, Simulation,
+    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation,
 };
 use crate::{ClusterProperty, ClusterState};
 
@@ -132,11 +133,18 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             waiting: BTreeSet::new(),
             answers: Vec::new(),
         };
-        let mut simulation = Simulation::started(self.setting(nodes, seed)?, seed, &mut caller)
-            .expect("the setting is validated");
+        let setting = self.setting(nodes, seed)?;
+        let durations = (setting.clock == Clock::Lockstep).then(Durations::default);
+        let pace = Pace { round: self.rounds.length()?, durations };
+        let mut simulation =
+            Simulation::paced(setting, pace, seed, &mut caller).expect("the setting is validated");
         let rounds = self.count_rounds(goal, &mut simulation, &mut caller)?;
         let in_degrees = self.overlay.as_ref().map(|_| Graph::of(simulation.group()).in_degree());
-        Ok(Run { rounds, in_degrees })
+        let mut timers = Durations::default();
+        if let Some(durations) = simulation.durations() {
+            durations.add_to(&mut timers, |timer| format!("{timer:?}"));
+        }
+        Ok(Run { rounds, in_degrees, timers })
     }
 
     /// The first round after which the predicate holds, if there is one.
@@ -265,6 +273,7 @@ pub(super) struct Run {
     pub(super) rounds: Option<u32>,
     /// The in-degrees at the end, if the check has a topology.
     pub(super) in_degrees: Option<Distribution>,
+    pub(super) timers: Durations<String>,
 }
 
 fn max_events(nodes: u32) -> u64 {

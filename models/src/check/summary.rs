@@ -175,7 +175,14 @@ impl Summary {
                 Vec::from_iter(faults.iter().filter(|it| it.0 == is_covered).map(|it| &*it.1));
             write_list(f, label, &names)?;
         }
-        write_list(f, "only while", &self.bounds)?;
+        if self.fair.is_empty() {
+            write_list(f, "only while", &self.bounds)?;
+        } else {
+            if !self.safety.is_empty() {
+                write_list(f, &format!("{} only while", quoted(&self.safety)), &self.bounds)?;
+            }
+            write_list(f, "the failure detector errs only while", &self.bounds)?;
+        }
         if has_messages { Ok(()) } else { write!(f, "\n  note: no node ever sends a message") }
     }
 

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::rounds::Rounds;
 use super::simulate::Run;
+use crate::durations::Durations;
 use crate::experiments::{CheckedSummary, Measure};
 use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
 use crate::random::count;
@@ -18,15 +19,23 @@ pub struct Timings {
     /// The rounds, by number of nodes and by seed; `None` if the predicate never held.
     runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
     in_degrees: BTreeMap<u32, Distribution>,
+    timers: Durations<String>,
 }
 
 impl Timings {
     pub(super) fn new(property: &'static str, conditions: Rounds) -> Self {
-        Self { property, conditions, runs: BTreeMap::new(), in_degrees: BTreeMap::new() }
+        Self {
+            property,
+            conditions,
+            runs: BTreeMap::new(),
+            in_degrees: BTreeMap::new(),
+            timers: Durations::default(),
+        }
     }
 
     pub(super) fn add(&mut self, nodes: u32, seed: u64, run: Run) {
         self.runs.entry(nodes).or_default().insert(seed, run.rounds);
+        run.timers.add_to(&mut self.timers, String::clone);
         if let Some(in_degrees) = run.in_degrees {
             self.in_degrees.entry(nodes).or_default().merge(&in_degrees);
         }
@@ -85,7 +94,11 @@ impl Timings {
         let sizes = self.runs.keys().map(|it| f64::from(*it));
         Plot {
             title,
-            subtitle: format!("{}; {}", self.conditions.timing, self.conditions.describe_loss()),
+            subtitle: format!(
+                "{}; {}",
+                self.conditions.describe_timing(),
+                self.conditions.describe_loss()
+            ),
             x: Axis::linear("nodes", "").scaled(Scale::Logarithmic).including(sizes),
             y: Axis::linear("rounds", "").including([0.0]),
             series: vec![Series {
@@ -103,6 +116,7 @@ impl Timings {
 
 impl fmt::Display for Timings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.conditions.warn(f, &self.timers)?;
         writeln!(f, "rounds until `{}`", self.property)?;
         writeln!(f, "     nodes    runs   never     mean  maximum  95 % interval of the mean")?;
         for (&nodes, runs) in &self.runs {

@@ -40,7 +40,7 @@ use crate::graph::{Builder, Entry, StateStore};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
 use crate::world::{
-    Application, Engine, Execution, ExecutionError, IdleTimers, RenderedExecution, Story,
+    Application, Engine, Execution, ExecutionError, Growth, IdleTimers, RenderedExecution, Story,
     Successors, World, WorldError,
 };
 use crate::{ModelPeer, Weight};
@@ -195,13 +195,14 @@ pub fn explore<X: Protocol<ModelPeer>, A: Application<X>>(
     properties: &[Property<X, A>],
     limits: Limits,
 ) -> Result<Exploration, ExploreError> {
-    explore_watched(world, properties, limits, &mut print_progress(limits))
+    explore_watched(world, properties, limits, &mut print_progress(world.engine(), limits))
 }
 
 /// A watcher that prints the progress, if standard error is a terminal.
-pub(crate) fn print_progress(limits: Limits) -> impl FnMut(Progress) {
+pub(crate) fn print_progress(engine: &Engine, limits: Limits) -> impl FnMut(Progress) {
     let mut lines = ProgressPrinter::on_terminal();
-    move |progress| lines.print(&format_args!("{progress}; the limits are {limits}"))
+    let growth = Growth::suffix(|| engine.growth());
+    move |progress| lines.print(&format_args!("{progress}; the limits are {limits}{growth}"))
 }
 
 /// Explores like [`explore`], and calls `watch` with the progress every [`WATCH_EVERY`] states.

@@ -51,6 +51,7 @@ mod timers;
 
 use rumormill_core::{Effects, Event, Neighborhood, Node, Protocol};
 
+use crate::durations::ENDLESS_ROUND;
 pub use distribution::Distribution;
 pub use faults::{Churn, Crash, Fault, Faults, Partition, Sides, Victims};
 pub use graph::{Graph, Paths};
@@ -63,6 +64,7 @@ pub use setting::{Clock, Newcomer, Refused, Setting};
 pub use tally::Tally;
 
 use driver::{Driver, Due};
+pub(crate) use lockstep::Pace;
 pub(crate) use rng::{Source, part, seeded, source, unit};
 #[cfg(feature = "stress")]
 pub(crate) use {event_queue::EventQueue, rng::below, slab::Slab};
@@ -107,12 +109,22 @@ impl<X: Protocol<u32>> Simulation<X> {
         seed: u64,
         observer: &mut dyn Observer<X>,
     ) -> Result<Self, Refused> {
+        Self::paced(setting, Pace { round: ENDLESS_ROUND, durations: None }, seed, observer)
+    }
+
+    /// Like [`started`](Self::started), with a choice of how lockstep treats durations.
+    pub(crate) fn paced(
+        setting: Setting<X>,
+        pace: Pace<X::Timer>,
+        seed: u64,
+        observer: &mut dyn Observer<X>,
+    ) -> Result<Self, Refused> {
         setting.check()?;
         let Setting { nodes, clock, period, network, faults, newcomer } = setting;
         let seeds = &mut seeded(seed);
         let draws = source(seeds);
         let fault_draws = source(seeds);
-        let mut driver = Driver::new(clock, network, seeds);
+        let mut driver = Driver::new(clock, pace, network, seeds);
         for (time, fault_event) in faults.events() {
             driver.queue.enter(time, Due::FaultEvent(fault_event));
         }

@@ -37,25 +37,34 @@ pub(super) struct Fairness<'a> {
     pub(super) graph: &'a Graph,
     /// The world of the graph, if the rules against starvation apply.
     fair_world: Option<&'a Engine>,
-    /// Whether a timer need not fire if other events postpone it again and again.
-    allows_postponing: bool,
+    /// Present if a timer need not fire while other events postpone it again and again. It tells for each
+    /// choice whether real durations rule that choice out.
+    postponing: Option<&'a [bool]>,
 }
 
 impl<'a> Fairness<'a> {
     /// The fairness that the world was built with.
     pub(super) fn of(graph: &'a Graph, world: &'a Engine) -> Self {
-        Self { graph, fair_world: world.is_fair().then_some(world), allows_postponing: false }
+        Self { graph, fair_world: world.is_fair().then_some(world), postponing: None }
     }
 
     /// Applies the rules against starvation, even if the world was not built as fair.
     pub(super) fn without_starvation(graph: &'a Graph, world: &'a Engine) -> Self {
-        Self { graph, fair_world: Some(world), allows_postponing: false }
+        Self { graph, fair_world: Some(world), postponing: None }
     }
 
     /// Weakens the fairness of timers: a timer need not fire if other events set it anew or cancel
-    /// it again and again.
-    pub(super) fn allowing_postponing(self) -> Self {
-        Self { allows_postponing: true, ..self }
+    /// it again and again. The choices that `is_impossible` marks are left out.
+    pub(super) fn allowing_postponing(self, is_impossible: &'a [bool]) -> Self {
+        Self { postponing: Some(is_impossible), ..self }
+    }
+
+    fn is_possible(self, choice: usize) -> bool {
+        self.postponing.is_none_or(|is_impossible| !is_impossible[choice])
+    }
+
+    fn can_recur(self, choice: usize) -> bool {
+        self.graph.can_recur(choice) && self.is_possible(choice)
     }
 
     /// Whether a fair run can end in the state. Normally, this requires that no action is enabled.
@@ -89,7 +98,7 @@ impl<'a> Fairness<'a> {
         if let Some(world) = self.fair_world {
             within.retain(|&state| !world.is_unsettled(self.graph.state(state)));
         }
-        let mut components = EndComponents::new(self.graph, |it| self.graph.can_recur(it));
+        let mut components = EndComponents::new(self.graph, |it| self.can_recur(it));
         let mut pending = components.within(within);
         if self.fair_world.is_some_and(Engine::is_hosted) {
             // Try the component nearest to the start first. The paths to more distant components
@@ -114,7 +123,7 @@ impl<'a> Fairness<'a> {
 
     /// Whether a run can take the choice again and again, without leaving these states.
     pub(super) fn stays(self, choice: usize, members: &HashSet<u32>) -> bool {
-        self.graph.can_recur(choice)
+        self.can_recur(choice)
             && self.graph.targets_of(choice).iter().all(|it| members.contains(it))
     }
 
@@ -127,7 +136,7 @@ impl<'a> Fairness<'a> {
         for &state in component {
             served
                 .extend(graph.choices_of(state).filter(stays).filter_map(|it| graph.claim_of(it)));
-            if let Some(world) = self.fair_world.filter(|_| self.allows_postponing) {
+            if let Some(world) = self.fair_world.filter(|_| self.postponing.is_some()) {
                 let choices = graph.choices_of(state).zip(world.postponed(graph.state(state)));
                 let timers = choices.filter(|it| stays(&it.0)).flat_map(|it| it.1);
                 served.extend(timers.filter_map(|it| graph.number_of(it)));
@@ -138,7 +147,8 @@ impl<'a> Fairness<'a> {
 
     /// The constraints that count as enabled in the state.
     pub(super) fn enabled(self, state: u32) -> impl Iterator<Item = u32> {
-        let taken = self.graph.choices_of(state).filter_map(move |it| self.graph.claim_of(it));
+        let choices = self.graph.choices_of(state).filter(move |it| self.is_possible(*it));
+        let taken = choices.filter_map(move |it| self.graph.claim_of(it));
         taken.chain(self.pending(state, Engine::crowded))
     }
 

@@ -3,10 +3,11 @@
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 
-use rumormill_core::Protocol;
+use rumormill_core::{Protocol, Ticks};
 
 use super::hosted::Hosting;
 use super::rules::Rules;
+use super::run::Clock;
 use super::steps::Steps;
 use super::symmetry::Symmetry;
 use super::typed::{HostAccess, Recover, TypedMachines};
@@ -25,15 +26,21 @@ pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     partitions: u8,
     recover: Option<Recover<X>>,
     hosted: Option<(Hosting, HostAccess<X>)>,
+    round: Option<Ticks>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     pub(super) fn new(setting: Setting<X, A>) -> Self {
-        Self { setting, is_fair: false, partitions: 0, recover: None, hosted: None }
+        Self { setting, is_fair: false, partitions: 0, recover: None, hosted: None, round: None }
     }
 
     pub(super) fn hosted(self, rules: Hosting, host: HostAccess<X>, recover: Recover<X>) -> Self {
         Self { hosted: Some((rules, host)), recover: Some(recover), ..self.fair() }
+    }
+
+    /// Makes timers wait for their duration, rounded up to whole rounds of this length.
+    pub(super) fn round_length(self, length: Ticks) -> Self {
+        Self { round: Some(length), ..self }
     }
 
     /// Rules out starvation, for properties of the kinds
@@ -94,7 +101,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// # Errors
     /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
-        let Self { setting, is_fair, partitions, recover, hosted } = self;
+        let Self { setting, is_fair, partitions, recover, hosted, round } = self;
         let (hosting, host) = hosted.unzip();
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
@@ -115,7 +122,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             recover,
             host,
             application,
-            scheduler,
+            Clock { scheduler, round },
             asked,
             messages,
         );

@@ -39,6 +39,19 @@ pub(crate) fn changed_fields(name: &str, before: &dyn Debug, after: &dyn Debug) 
     changes(name, &before, &after)
 }
 
+/// The path and the text of each innermost named field of a value.
+pub(super) fn innermost_fields(name: &str, value: &dyn Debug) -> Vec<(String, String)> {
+    leaves(name, &Vec::from_iter(format!("{value:#?}").split('\n')))
+}
+
+fn leaves(path: &str, lines: &[&str]) -> Vec<(String, String)> {
+    let parts = fields(lines);
+    if parts.is_empty() {
+        return vec![(path.into(), value_at(lines, 0))];
+    }
+    parts.into_iter().flat_map(|(name, lines)| leaves(&format!("{path}.{name}"), lines)).collect()
+}
+
 fn changes(path: &str, before: &[&str], after: &[&str]) -> Vec<String> {
     if before == after {
         return Vec::new();

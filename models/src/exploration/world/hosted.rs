@@ -38,6 +38,7 @@ mod calls;
 mod convergence;
 pub(crate) mod detector;
 mod environment;
+mod fair_run;
 mod lockstep;
 mod moves;
 mod network;
@@ -52,6 +53,7 @@ use rumormill_core::{Node, Protocol};
 pub(crate) use calls::{Call, Caller, MAX_CALLS};
 pub(crate) use convergence::{Convergence, Divergence, Ending, Refutation};
 pub(super) use detector::PeerList;
+pub(crate) use fair_run::{FairRuns, Restless};
 pub(crate) use node::{FirstView, HostedNode, Input, note_contact, take_reads_view};
 pub(crate) use random_walk::WalkCounts;
 pub(crate) use safety::{Failure, SafetyProperties, Violation};
@@ -230,6 +232,14 @@ impl Engine {
     fn is_within_bounds(&self, steps: &Steps, local: u32) -> bool {
         let alone = || State { locals: vec![local], ..State::default() };
         self.stop.as_ref().is_none_or(|stop| !stop(&steps.machines, &alone()))
+    }
+
+    /// A fork in which runs go on outside the user's bounds. The failure detector makes no new mistakes
+    /// there.
+    pub(crate) fn passing_bounds(&self) -> Self {
+        let mut fork = self.fork();
+        fork.rules.ends_mistakes = fork.stop.take();
+        fork
     }
 
     /// Lists the fields of a node's state that differ after a crash and recovery. The crash must be

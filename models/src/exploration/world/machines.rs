@@ -18,6 +18,7 @@ use super::local::Armed;
 use super::reconstruct::InternedExecution;
 use super::render::RenderedStep;
 use super::steps::{NodeInput, Outcome, Tally};
+use super::timer_log::TimerLog;
 use crate::ModelPeer;
 use crate::draws::DrawError;
 use crate::renaming::Unreadable;
@@ -45,6 +46,10 @@ pub(super) trait Machines: Any + Send {
     /// set anew or cancelled in every outcome. Only hosted nodes report them, and only for a message
     /// or another timer.
     fn take_postponed(&mut self) -> Vec<u32>;
+
+    /// How the calls of [`outcomes`](Self::outcomes) have set timers. Only the models of `ClusterCheck` keep
+    /// this log.
+    fn timer_log(&self) -> &TimerLog;
 
     /// Runs the step once, with draws from `random`.
     fn outcome(

@@ -1,6 +1,9 @@
 //! The part of a model's configuration (`Setting`) that does not depend on the protocol's types:
 //! the peers, the scheduler, the faults and the receivers of requests.
 
+use std::sync::Arc;
+
+use super::engine::Test;
 use super::hosted::Hosting;
 use super::lockstep::RoundLimit;
 use super::state::{ANONYMOUS, Flight};
@@ -30,6 +33,8 @@ pub(super) struct Rules {
     /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module
     /// `hosted` provides the transitions.
     pub(super) hosting: Option<Hosting>,
+    /// The states of a hosted world in which the failure detector makes no new mistakes.
+    pub(super) ends_mistakes: Option<Arc<Test>>,
     pub(super) faults: Faults,
     /// The node that gets each of `Setting::first_requests`.
     pub(super) first_requests: Vec<ModelPeer>,

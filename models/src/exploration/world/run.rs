@@ -9,6 +9,7 @@ use super::Scheduler;
 use super::application::Application;
 use super::local::{Armed, Local};
 use crate::ModelPeer;
+use crate::durations::rounds_of;
 use crate::lists::mapped;
 
 /// One event that a node handled within a step of the world.
@@ -25,6 +26,14 @@ pub struct Handled<X: Protocol<ModelPeer>> {
 /// The maximum number of events in one step. An application that answers each notice with a request
 /// would otherwise never stop.
 const MAX_REQUESTS: usize = 16;
+
+/// How the duration of a timer counts.
+#[derive(Clone, Copy)]
+pub(super) struct Clock {
+    pub(super) scheduler: Scheduler,
+    /// The length of a round, if it has one.
+    pub(super) round: Option<Ticks>,
+}
 
 /// One execution of a step: the results of an event and of the requests that followed it.
 pub(super) struct Run<X: Protocol<ModelPeer>, S> {
@@ -43,7 +52,7 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
     /// response.
     pub(super) fn of<A: Application<X, State = S>>(
         application: &A,
-        scheduler: Scheduler,
+        clock: Clock,
         local: Local<X, S>,
         event: Event<ModelPeer, X>,
         random: &mut dyn Randomness,
@@ -60,7 +69,7 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
             run.undone_changes += effects.undone_changes();
             let effects = mapped(effects.iter(), owned);
             for effect in &effects {
-                run.carry_out(effect, scheduler, matches!(event, Event::Start));
+                run.carry_out(effect, clock, matches!(event, Event::Start));
                 let Local { node, application: remembered, .. } = &mut run.local;
                 let requests = application.on_effect(node.me(), remembered, effect);
                 events.append(&mut mapped(requests, Event::Request));
@@ -74,12 +83,7 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
         run
     }
 
-    fn carry_out(
-        &mut self,
-        effect: &Effect<'_, ModelPeer, X>,
-        scheduler: Scheduler,
-        is_start: bool,
-    ) {
+    fn carry_out(&mut self, effect: &Effect<'_, ModelPeer, X>, clock: Clock, is_start: bool) {
         match effect {
             Effect::Send { to, message } => {
                 for &peer in to.iter() {
@@ -87,7 +91,7 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
                 }
             }
             Effect::Arm { timer, after } => {
-                self.local.arm(armed(scheduler, is_start, *timer, *after));
+                self.local.arm(armed(clock, is_start, *timer, *after));
             }
             Effect::Disarm { timer } => self.local.disarm(*timer),
             Effect::Notify(_) => {}
@@ -97,10 +101,13 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
 
 /// Computes the earliest and the latest time at which a new timer can fire, in rounds or ticks from
 /// now.
-fn armed<T>(scheduler: Scheduler, is_start: bool, timer: T, Ticks(after): Ticks) -> Armed<T> {
-    let (earliest, latest) = match scheduler {
+fn armed<T>(clock: Clock, is_start: bool, timer: T, Ticks(after): Ticks) -> Armed<T> {
+    let (earliest, latest) = match clock.scheduler {
         Scheduler::Asynchronous { .. } | Scheduler::Prompt { .. } => (0, 0),
-        Scheduler::Rounds | Scheduler::Lockstep => (1, 1),
+        Scheduler::Rounds | Scheduler::Lockstep => {
+            let rounds = clock.round.map_or(1, |length| rounds_of(Ticks(after), length));
+            (rounds, rounds)
+        }
         // A real driver adds jitter to the timers that a node sets while it starts.
         Scheduler::Timed { .. } if is_start => (after.min(1), after),
         Scheduler::Timed { .. } => (after, after),

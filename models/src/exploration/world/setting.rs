@@ -252,6 +252,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             is_durable: false,
             is_fair: false,
             hosting: None,
+            ends_mistakes: None,
             round_limit: None,
             partitions: 0,
             scheduler: self.scheduler,

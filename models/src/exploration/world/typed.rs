@@ -13,6 +13,7 @@ use rumormill_core::{Change, Effect, Event, Neighborhood, Node, Protocol, Random
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::WorldError;
 use super::application::Application;
 use super::difference::Difference;
 use super::explain::{Acted, InternedStep};
@@ -20,11 +21,11 @@ use super::local::{Armed, Local};
 use super::machines::{LocalParts, LocalSummary, Machines, Value};
 use super::reconstruct::InternedExecution;
 use super::render::{Cause, RenderedStep};
-use super::run::{Handled, Run};
+use super::run::{Clock, Handled, Run};
 use super::state::ANONYMOUS;
 use super::steps::{NodeInput, Outcome, Tally};
+use super::timer_log::{Settings, TimerLog};
 use super::views::Views;
-use super::{Scheduler, WorldError};
 use crate::draws::{DrawError, every_branch};
 use crate::exact::seeded;
 use crate::intern::Interner;
@@ -57,7 +58,7 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     recover: Option<Recover<X>>,
     host: Option<HostAccess<X>>,
     application: A,
-    scheduler: Scheduler,
+    clock: Clock,
     pub(super) first_requests: Vec<X::Request>,
     pub(super) requests: Vec<X::Request>,
     pub(super) locals: Interner<Local<X, A::State>>,
@@ -67,6 +68,7 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     timers: Interner<X::Timer>,
     /// See [`Machines::take_postponed`].
     postponed: Vec<u32>,
+    timer_log: TimerLog,
     pub(super) views: Views,
     pub(super) asked_to_last: Cell<bool>,
 }
@@ -98,7 +100,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         recover: Option<Recover<X>>,
         host: Option<HostAccess<X>>,
         application: A,
-        scheduler: Scheduler,
+        clock: Clock,
         [first_requests, requests]: [Vec<X::Request>; 2],
         messages: Interner<X::Message>,
     ) -> Self {
@@ -107,7 +109,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             recover,
             host,
             application,
-            scheduler,
+            clock,
             first_requests,
             requests,
             locals: Interner::default(),
@@ -115,6 +117,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             messages,
             timers: Interner::default(),
             postponed: Vec::new(),
+            timer_log: TimerLog::default(),
             views: Views::default(),
             asked_to_last: Cell::new(false),
         }
@@ -153,7 +156,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         let mut before = self.locals.value(local).clone();
         match self.apply_input(&mut before, input) {
             Some(event) => {
-                let run = Run::of(&self.application, self.scheduler, before, event, random);
+                let run = Run::of(&self.application, self.clock, before, event, random);
                 self.intern_run(Weight::one(), run, tally)
             }
             None => self.without_event(before),
@@ -172,7 +175,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             return Ok(vec![self.without_event(before)]);
         };
         let branches = every_branch(|random| {
-            Run::of(&self.application, self.scheduler, before.clone(), event.clone(), random)
+            Run::of(&self.application, self.clock, before.clone(), event.clone(), random)
         })?;
         Ok(mapped(branches, |branch| self.intern_run(branch.weight, branch.value, tally)))
     }
@@ -245,6 +248,22 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         ExplainedOutcome { outcome: Outcome { weight, local, sends }, handled: run.handled }
     }
 
+    fn log_timers(&mut self, step: &[Handled<X>]) {
+        let mut fired = None;
+        let mut settings = Settings::new();
+        for Handled { event, effects, .. } in step {
+            if let Event::Timer(timer) = event {
+                fired = Some(self.timers.number(*timer));
+            }
+            for effect in effects {
+                if let Effect::Arm { timer, after } = effect {
+                    settings.insert(self.timers.number(*timer), *after);
+                }
+            }
+        }
+        self.timer_log.on_step(fired, settings);
+    }
+
     fn without_event(&mut self, local: Local<X, A::State>) -> ExplainedOutcome<X> {
         let local = self.number(local);
         let outcome = Outcome { weight: Weight::one(), local, sends: Vec::new() };
@@ -282,6 +301,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError> {
         let runs = self.run_all(local, input, tally)?;
+        if self.host.is_some() || self.clock.round.is_some() {
+            runs.iter().for_each(|run| self.log_timers(&run.handled));
+        }
         if self.host.is_some() {
             self.postponed.clear();
             for armed in &self.summaries[local as usize].timers {
@@ -295,6 +317,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
 
     fn take_postponed(&mut self) -> Vec<u32> {
         std::mem::take(&mut self.postponed)
+    }
+
+    fn timer_log(&self) -> &TimerLog {
+        &self.timer_log
     }
 
     fn outcome(

@@ -6,11 +6,12 @@
 
 use std::cmp::Ordering;
 
-use rumormill_core::{Effect, Effects, Protocol};
+use rumormill_core::{Effect, Effects, Protocol, Ticks};
 
 use super::event_queue::EventQueue;
 use super::faults::FaultEvent;
 use super::in_flight::InFlight;
+use super::lockstep::Pace;
 use super::network::Links;
 use super::partitions::Partitions;
 use super::rng::{Source, below, source};
@@ -25,6 +26,7 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     pub(crate) now: u64,
     /// The number of the cycle in lockstep; it wraps around.
     pub(crate) cycle: u32,
+    pub(crate) pace: Pace<X::Timer>,
     /// Whether the current step is the start of a node.
     pub(crate) starting: bool,
     pub(crate) queue: EventQueue<Due>,
@@ -69,11 +71,17 @@ fn put_in_order(wave: &mut [Flight], in_flight: &dyn Fn(u32, u32) -> Ordering) {
 }
 
 impl<X: Protocol<u32>> Driver<X> {
-    pub(crate) fn new(clock: Clock, network: Network, seeds: &mut Source) -> Self {
+    pub(crate) fn new(
+        clock: Clock,
+        pace: Pace<X::Timer>,
+        network: Network,
+        seeds: &mut Source,
+    ) -> Self {
         Self {
             clock,
             now: 0,
             cycle: 0,
+            pace,
             starting: false,
             queue: EventQueue::new(),
             wave: Vec::new(),
@@ -98,8 +106,7 @@ impl<X: Protocol<u32>> Driver<X> {
         Moment { time: self.now, group }
     }
 
-    /// Begins another cycle. Timers that are armed from now on are marked with its number, so that
-    /// they do not fire before the next cycle.
+    /// Begins another cycle. Timers that are armed from now on do not fire before the next cycle.
     pub(crate) fn begin_cycle(&mut self) {
         self.cycle = self.cycle.wrapping_add(1);
     }
@@ -138,7 +145,7 @@ impl<X: Protocol<u32>> Driver<X> {
             match effect {
                 Effect::Send { to, message } => self.send(group, node, &to, message, observer),
                 Effect::Arm { timer, after } => {
-                    let mark = self.mark(node, timer, u64::from(after.0) * PER_TICK);
+                    let mark = self.mark(node, timer, after);
                     let earlier = group.member(node).and_then(|it| it.timers.arm(timer, mark));
                     self.replaced(earlier);
                 }
@@ -201,11 +208,12 @@ impl<X: Protocol<u32>> Driver<X> {
     }
 
     /// Schedules a timer, and returns a *mark* to store with it. With unsynchronised clocks, the
-    /// mark is the timer's key in `deadlines`. In lockstep, it is the number of the current cycle.
-    fn mark(&mut self, node: u32, timer: X::Timer, after: u64) -> u32 {
+    /// mark is the timer's key in `deadlines`. In lockstep, it is the cycle in which the timer is due.
+    fn mark(&mut self, node: u32, timer: X::Timer, after: Ticks) -> u32 {
         if self.clock == Clock::Lockstep {
-            return self.cycle;
+            return self.cycle.wrapping_add(self.pace.on_set(timer, after));
         }
+        let after = u64::from(after.0) * PER_TICK;
         let after = if self.starting { self.phase(after) } else { after };
         let deadline = self.deadlines.put(Some(timer));
         self.queue.enter(self.now + after, Due::Timer { node, deadline });

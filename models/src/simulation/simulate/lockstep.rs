@@ -15,10 +15,33 @@
 
 use std::mem;
 
-use rumormill_core::Protocol;
+use rumormill_core::{Protocol, Ticks};
 
 use super::driver::Flight;
 use super::{Observer, Simulation};
+use crate::durations::{Durations, rounds_of};
+
+/// The longest wait of a timer, in cycles. It is half of the range in which their numbers wrap around.
+pub(super) const MAX_WAIT: u32 = u32::MAX / 2;
+
+/// How cycles treat the durations of timers.
+#[derive(Debug)]
+pub(crate) struct Pace<T> {
+    /// The length of a cycle.
+    pub(crate) round: Ticks,
+    /// The durations so far, if they are recorded.
+    pub(crate) durations: Option<Durations<T>>,
+}
+
+impl<T: Ord> Pace<T> {
+    /// Returns the number of cycles for which a new timer waits.
+    pub(super) fn on_set(&mut self, timer: T, duration: Ticks) -> u32 {
+        if let Some(durations) = &mut self.durations {
+            durations.on_set(timer, duration);
+        }
+        rounds_of(duration, self.round).min(MAX_WAIT)
+    }
+}
 
 /// Called for each message that arrives; returns whether it is lost.
 pub(crate) type Losses<'a> = &'a mut dyn FnMut() -> bool;
@@ -82,9 +105,17 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// Disarms and returns a timer that was armed before the cycle began.
+    /// The durations of the timers so far, if they are recorded.
+    pub(crate) fn durations(&self) -> Option<&Durations<X::Timer>> {
+        self.driver.pace.durations.as_ref()
+    }
+
+    /// Disarms and returns a timer that is due in this cycle.
     fn due(&mut self, node: u32) -> Option<X::Timer> {
-        let cycle = self.driver.cycle;
-        self.group.member(node)?.timers.take_unless(cycle)
+        let timer = self.group.member(node)?.timers.take_due(self.driver.cycle)?;
+        if let Some(durations) = &mut self.driver.pace.durations {
+            durations.on_fired(timer);
+        }
+        Some(timer)
     }
 }

@@ -1,13 +1,15 @@
 //! The armed timers of one simulated node. Each timer carries a *mark*, a number that the simulator
 //! uses to cancel the timer or to decide when it is due.
 
+use super::lockstep::MAX_WAIT;
+
 /// An armed timer.
 #[derive(Clone, Copy, Debug)]
 struct Armed<T> {
     timer: T,
     /// The meaning depends on the simulation's `Clock`. With unsynchronised clocks, the mark is the
     /// timer's key in `Driver::deadlines`. In lockstep, it is the number of the round in which the
-    /// timer was armed.
+    /// timer is due.
     mark: u32,
 }
 
@@ -36,9 +38,9 @@ impl<T: Copy + Ord> Timers<T> {
         self.find(timer).ok().map(|index| self.0.remove(index).mark)
     }
 
-    /// Disarms and returns the first timer whose mark differs from `mark`.
-    pub(crate) fn take_unless(&mut self, mark: u32) -> Option<T> {
-        let index = self.0.iter().position(|armed| armed.mark != mark)?;
+    /// Disarms and returns the first timer that is due in this round of lockstep, or in an earlier one.
+    pub(crate) fn take_due(&mut self, round: u32) -> Option<T> {
+        let index = self.0.iter().position(|armed| round.wrapping_sub(armed.mark) <= MAX_WAIT)?;
         Some(self.0.remove(index).timer)
     }
 

@@ -318,3 +318,54 @@ fn the_verdicts_on_liveness_agree_on_many_random_protocols() {
     let missed = [false, true].map(|blinks| compare_liveness(0..300, blinks).missed);
     assert_eq!(missed, [0, 0]);
 }
+
+/// The search under a bound has only some runs of the full search, which is finite here. A bound that always
+/// holds leaves out none. A bound changes nothing either if the failure detector makes no mistakes.
+fn compare_under_bounds(seeds: Range<u32>) {
+    let (mut passed, mut refuted, mut hidden) = (0, 0, 0);
+    for seed in seeds {
+        let base = random_check(seed).nodes(2).in_flight(1);
+        let (observed, _) = observations(base.clone());
+        let Some(avoided) = observed.last().cloned() else { continue };
+        let check = base.eventually_always("avoids", move |it| observe(it) != avoided);
+        let decide = |check: Check| match check.explore() {
+            Err(CheckError::NeverHeld("low")) => None,
+            result => verdict(&check, &result),
+        };
+        let under =
+            |check: &Check, most| decide(check.clone().bound("low", move |it| it.state <= most));
+        let Some(holds) = decide(check.clone()) else { continue };
+        assert_eq!(
+            under(&check, u8::MAX),
+            Some(holds),
+            "seed {seed}, with a bound that always holds"
+        );
+        match under(&check, 2) {
+            Some(true) if holds => passed += 1,
+            Some(true) => hidden += 1,
+            Some(false) => {
+                assert!(!holds, "seed {seed} invents a violation");
+                refuted += 1;
+            }
+            None => {}
+        }
+        let faultless =
+            check.false_suspicions(false).cold_start(false).restarts(0).new_addresses(false);
+        if let (Some(full), Some(bounded)) = (decide(faultless.clone()), under(&faultless, 2)) {
+            assert_eq!(bounded, full, "seed {seed}, without mistakes");
+        }
+    }
+    println!("{passed} pass, {refuted} are refuted; {hidden} need a mistake outside the bound");
+    assert!(passed > 0 && refuted > 0);
+}
+
+#[test]
+fn the_search_under_a_bound_agrees_with_the_full_search() {
+    compare_under_bounds(0..8);
+}
+
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn the_search_under_a_bound_agrees_on_many_random_protocols() {
+    compare_under_bounds(8..200);
+}

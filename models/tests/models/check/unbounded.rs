@@ -228,7 +228,7 @@ fn an_error_at_a_limit_gives_the_depth_and_advice() {
     assert!(matches!(error, CheckError::Explore(ExploreError::Incomplete { .. })));
     has_parts(error.to_string(), &["limit of 100 states", "with `bound`", "with `sample`"]);
     // The initial state has two successors: either node starts.
-    let error = check(0, 2).explore().expect_err("a limit");
+    let error = check(u32::MAX, 2).explore().expect_err("a limit");
     has_parts(error.to_string(), &["in runs of up to 1 step,"]);
 }
 
@@ -258,7 +258,9 @@ fn bounds_and_walks_that_would_show_nothing_are_errors() {
     }
     assert_eq!(empty.sample(0..0), Err(CheckError::NoSeeds));
     let live = ClusterCheck::new(Counter::default()).eventually_always("live", |_| true);
-    for result in [live.sample(0..1), live.bound("all", |_| true).explore()] {
+    let random =
+        ClusterCheck::new(Counter::default()).eventually_always_if_random("live", |_| true);
+    for result in [live.sample(0..1), random.bound("all", |_| true).explore()] {
         assert_eq!(result, Err(CheckError::UndecidableLiveness("live")));
     }
 }

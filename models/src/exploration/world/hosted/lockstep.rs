@@ -1,7 +1,7 @@
 //! Hosted nodes in lockstep rounds. No adversary has a choice there, so the model is a Markov chain,
 //! and each probability is a single number.
 
-use rumormill_core::{Bias, Neighborhood, Protocol};
+use rumormill_core::{Bias, Neighborhood, Protocol, Ticks};
 
 use super::{Caller, Cast, HostedNode, Hosting};
 use crate::ModelPeer;
@@ -19,6 +19,7 @@ impl Hosting {
         start: impl Fn(u8) -> X,
         Cast { first_views, requests, caller }: Cast<'_, X>,
         loss: Bias,
+        round: Ticks,
         stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
         max_paths: usize,
     ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
@@ -32,7 +33,7 @@ impl Hosting {
         if loss.numerator() > 0 {
             setting.faults.loss = Fault::Chance(loss);
         }
-        let world = World::new(setting)?;
+        let world = World::builder(setting).round_length(round).build()?;
         let mut engine = world.engine().fork();
         engine.rules.round_limit = Some(RoundLimit { events: MAX_EVENTS, paths: max_paths });
         Ok(world.with_engine(engine))

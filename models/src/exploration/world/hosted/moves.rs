@@ -193,7 +193,16 @@ impl<'a> Moves<'a> {
         }
         distinct(&state.flights).try_for_each(|flight| moves.deliveries(steps, flight))?;
         moves.list.sort_by_key(|it| it.is_mistake);
+        if rules.ends_mistakes.as_ref().is_some_and(|it| it(&steps.machines, state)) {
+            moves.drop_mistakes();
+        }
         Ok(moves)
+    }
+
+    /// Removes the steps with a wrong view, and the wrong changes of a view.
+    pub(super) fn drop_mistakes(&mut self) {
+        let is_wrong = |(_, change)| self.environment.is_mistake(change);
+        self.list.retain(|it| !it.is_mistake && !it.label().view_change.is_some_and(is_wrong));
     }
 
     /// The distinct labels of the moves.

@@ -36,7 +36,7 @@ use crate::explore::{Limit, Limits};
 use crate::progress::ProgressPrinter;
 use crate::world::state::Budgets;
 use crate::world::steps::Steps;
-use crate::world::{Engine, State, WorldError};
+use crate::world::{Engine, Growth, State, WorldError};
 use locals::Locals;
 use replay::{Schedule, Stage};
 use sites::{Cover, Sites};
@@ -306,8 +306,9 @@ impl<'a> Search<'a> {
                 return Err(Undecided::Limit(Limit::Bytes(limits.bytes)));
             }
             let megabytes = bytes >> 20;
+            let growth = Growth::suffix(|| Growth::of_all(&self.sites.locals.steps.machines));
             self.progress.print(&format_args!(
-                "{states} states found in this pass, {megabytes} MB; the limits are {limits}"
+                "{states} states found in this pass, {megabytes} MB; the limits are {limits}{growth}"
             ));
         }
         Ok(())

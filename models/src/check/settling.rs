@@ -1,0 +1,115 @@
+//! Decides liveness for a protocol whose counter has a [`bound`](ClusterCheck::bound).
+//!
+//! Cutting runs at the bound would pass a protocol that counts for ever, since no cycle would remain. So the
+//! bound only ends the mistakes of the failure detector. If faults alone drive the counter, the states are
+//! then finite, and the search ends by itself.
+//!
+//! If the counter grows without faults, that search would run until its limit. A few fair runs from the states
+//! just outside the bound notice this at once.
+
+use rumormill_core::Protocol;
+
+use super::bounded::DEFAULT_IN_FLIGHT;
+use super::model::{HostedWorld, trace_title};
+use super::report::OpenKinds;
+use super::summary::{Bounded, Covered, Explored};
+use super::{CheckError, ClusterCheck, Counterexample, Summary};
+use crate::ModelPeer;
+use crate::explore::{ExploreError, Report};
+use crate::random::count;
+use crate::world::hosted::{FairRuns, Hosting, Restless};
+use crate::world::{Evidence, WorldError};
+
+/// The number of states outside the bound from which a fair run is tried. The nearest ones are taken.
+const EXITS: usize = 1000;
+
+impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// Like `explore`, for a check that has both liveness properties and bounds.
+    pub(super) fn explore_with_bounds(&self, hosting: Hosting) -> Result<Summary, CheckError> {
+        if let Some(name) = self.random_names().next() {
+            return Err(CheckError::UndecidableLiveness(name));
+        }
+        let (mut safety, mut liveness) = (self.clone(), self.clone());
+        (safety.properties, liveness.properties) =
+            self.properties.iter().cloned().partition(|it| it.kind.is_safety());
+        liveness.calls.specification = None;
+        let safe = safety.safety_names().next().map(|_| safety.explore()).transpose()?;
+        let open = OpenKinds { invariants: false, safety: false, liveness: true };
+        let mut bounded = liveness.settle(hosting).inspect_err(|it| open.attach_to(it))?;
+        let explored = match safe.map(|it| it.covered) {
+            Some(Covered::States(Explored::Unbounded { states, has_messages, .. })) => {
+                Explored::Unbounded { states, has_messages, bounded: Some(bounded) }
+            }
+            Some(Covered::States(Explored::Bounded { bounded: of_safety, gave_up })) => {
+                bounded.has_dropped |= of_safety.has_dropped;
+                Explored::Bounded { bounded, gave_up }
+            }
+            _ => Explored::Bounded { bounded, gave_up: None },
+        };
+        Ok(self.summary(Covered::States(explored)))
+    }
+
+    /// Decides the properties, which must all be liveness properties.
+    fn settle(&self, hosting: Hosting) -> Result<Bounded, CheckError> {
+        self.try_fair_runs(hosting)?;
+        let passing = Self { passes_bounds: true, ..self.clone() };
+        let (bounded, unwitnessed) = passing.explore_bounded(hosting, None)?;
+        passing.require_witnesses(unwitnessed)?;
+        Ok(bounded)
+    }
+
+    /// Fails if a run that has left the bounds does not settle without faults.
+    fn try_fair_runs(&self, hosting: Hosting) -> Result<(), CheckError> {
+        let unbounded = self.world(Hosting { in_flight: None, ..hosting })?;
+        let in_flight = hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
+        let world = unbounded.with_engine(unbounded.engine().dropping_above(in_flight));
+        let without_properties = Self { properties: Vec::new(), ..self.clone() };
+        let graph = match without_properties.graph(&world, self.limits) {
+            Err(CheckError::Explore(ExploreError::World(WorldError::OrderMatters { .. })))
+                if hosting.lazy_views =>
+            {
+                return self.try_fair_runs(Hosting { lazy_views: false, ..hosting });
+            }
+            Err(CheckError::Explore(ExploreError::Nothing)) => return Ok(()),
+            result => result?.graph,
+        };
+        let passing = unbounded.with_engine(unbounded.engine().passing_bounds());
+        let mut runs = FairRuns::new(passing.engine(), self.rounds.limit);
+        for exit in (0..graph.states()).filter(|it| world.stops_at(graph.state(*it))).take(EXITS) {
+            let prefix = Vec::from_iter(graph.path_to(exit).into_iter().map(|it| graph.state(it)));
+            match runs.continue_run(world.engine().without_drops(&prefix)) {
+                Ok(None) => {}
+                Ok(Some(run)) => return Err(self.unsettled(&passing, &run)?),
+                Err(WorldError::OrderMatters { .. }) if hosting.lazy_views => {
+                    return self.try_fair_runs(Hosting { lazy_views: false, ..hosting });
+                }
+                Err(error) => return Err(ExploreError::from(error).into()),
+            }
+        }
+        Ok(())
+    }
+
+    fn unsettled(&self, world: &HostedWorld<X>, run: &Restless) -> Result<CheckError, CheckError> {
+        let property = &self.properties[0];
+        let states = Vec::from_iter(run.states.iter().map(Vec::as_slice));
+        let mut listing = world.engine().listing_through(&states, None, Evidence::Witness)?;
+        let rounds = count(self.rounds.limit, "round");
+        listing.lines.push(format!(
+            "  … and so on: without further faults, no state repeats within {rounds}"
+        ));
+        listing.notes.extend(run.growth.iter().map(|growth| format!("  note: {growth}")));
+        listing.notes.extend(ADVICE.map(String::from));
+        let title = format!("no verdict, because a run does not settle: {}", property.title());
+        let rendered = world.engine().render(&states, None, &trace_title(property.name))?;
+        let report = Report::of_violation(title, listing);
+        Ok(CheckError::Unsettled(
+            Counterexample::new(property.name, report, world.size(), rendered).into(),
+        ))
+    }
+}
+
+const ADVICE: [&str; 3] = [
+    "  note: this is no proof of a violation, since the run could still settle later",
+    "  help: look for messages that keep answering each other; if the run merely needs longer, raise `max_rounds`",
+    "  help: if the state grows by design, as a heartbeat does, use `stress` and `simulate`",
+];

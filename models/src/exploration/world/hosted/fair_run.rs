@@ -1,0 +1,106 @@
+//! Continues a run fairly and without faults, to see whether the nodes settle.
+//!
+//! In each *round*, all nodes start, correct their views, and get their open requests. Each armed timer then
+//! fires, and each message in flight arrives. The nodes have settled once a round begins in a known state.
+
+use hashbrown::HashSet;
+use rumormill_core::Randomness;
+
+use super::moves::{Label, Moves};
+use crate::exact::seeded;
+use crate::world::steps::Steps;
+use crate::world::{Engine, Growth, Kind, MessageHandle, State, WorldError};
+
+/// The number of rounds that a report shows.
+const SHOWN_ROUNDS: u32 = 3;
+
+/// A run is given up without a result if this many messages are in flight. Such a run shows only that the
+/// messages multiply, which a network of limited size prevents.
+const MAX_IN_FLIGHT: usize = 256;
+
+/// The beginning of a run in which no state has repeated.
+pub(crate) struct Restless {
+    /// The encoded states, beginning with an initial one.
+    pub(crate) states: Vec<Vec<u8>>,
+    pub(crate) growth: Option<Growth>,
+}
+
+pub(crate) struct FairRuns<'a> {
+    engine: &'a Engine,
+    max_rounds: u32,
+    /// The states in which the rounds of all runs have begun.
+    known: HashSet<Vec<u8>>,
+}
+
+impl<'a> FairRuns<'a> {
+    /// The engine must not bound its network.
+    pub(crate) fn new(engine: &'a Engine, max_rounds: u32) -> Self {
+        Self { engine, max_rounds, known: HashSet::new() }
+    }
+
+    /// Continues the run through these encoded states. Returns it if it does not settle.
+    pub(crate) fn continue_run(
+        &mut self,
+        mut states: Vec<Vec<u8>>,
+    ) -> Result<Option<Restless>, WorldError> {
+        let steps = &mut *self.engine.steps();
+        let state = self.engine.decoded(&states[states.len() - 1]);
+        let mut run =
+            Run { engine: self.engine, steps, random: &mut seeded(0), state, passed: Vec::new() };
+        let mut locals = Vec::new();
+        for round in 0..self.max_rounds {
+            if !self.known.insert(run.state.encoded()) || run.state.flights.len() > MAX_IN_FLIGHT {
+                return Ok(None);
+            }
+            run.round()?;
+            locals.extend(&run.state.locals);
+            states.extend(run.passed.drain(..).filter(|_| round < SHOWN_ROUNDS));
+        }
+        // Random draws can vary the messages for a long time, but only a growing state keeps a search going.
+        let growth = Growth::among(&run.steps.machines, &locals);
+        let (earlier, later) = locals.split_at(locals.len() / 2);
+        let earlier = HashSet::<&u32>::from_iter(earlier);
+        Ok(later.iter().any(|it| !earlier.contains(it)).then_some(Restless { states, growth }))
+    }
+}
+
+struct Run<'a> {
+    engine: &'a Engine,
+    steps: &'a mut Steps,
+    random: &'a mut dyn Randomness,
+    state: State,
+    /// The encoded states after the latest steps.
+    passed: Vec<Vec<u8>>,
+}
+
+impl Run<'_> {
+    fn round(&mut self) -> Result<(), WorldError> {
+        let is_pending = |it: &Label| {
+            matches!(it.kind, Kind::Start { .. } | Kind::Request(_)) || it.view_change.is_some()
+        };
+        while self.take(is_pending)? {}
+        for (owner, local) in (0..).zip(self.state.locals.clone()) {
+            for armed in self.steps.summary(local).timers.clone() {
+                self.take(|it| {
+                    matches!(it.kind, Kind::Timer { node, timer, .. } if (node, timer) == (owner, armed.timer))
+                })?;
+            }
+        }
+        for flight in self.state.flights.clone() {
+            self.take(|it| it.kind == Kind::Deliver(MessageHandle(flight)))?;
+        }
+        Ok(())
+    }
+
+    /// Takes the first wanted action, and returns whether there was one.
+    fn take(&mut self, is_wanted: impl Fn(&Label) -> bool) -> Result<bool, WorldError> {
+        let mut moves =
+            Moves::of(self.engine.hosting(), &self.engine.rules, self.steps, &self.state)?;
+        moves.drop_mistakes();
+        let Some(label) = moves.labels().into_iter().find(is_wanted) else { return Ok(false) };
+        let mut outcomes = moves.states_after(self.steps, label)?;
+        self.state = outcomes.swap_remove(self.random.below(outcomes.len() as u32) as usize);
+        self.passed.push(self.state.encoded());
+        Ok(true)
+    }
+}
