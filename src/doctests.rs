@@ -20,6 +20,7 @@ pages! {
     Placement: "docs/placement.md",
     Testing: "docs/testing.md",
     Writing: "docs/writing.md",
+    Sampling: "docs/sampling.md",
     Durable: "docs/durable.md",
     Checking: "docs/checking.md",
     Worlds: "docs/worlds.md",
