@@ -12,12 +12,15 @@
 //! from ordinary packet loss.
 
 mod congestion;
+mod curve;
+mod flows;
 mod lanes;
 mod lateness;
 mod losses;
 mod mtu;
 mod queue;
 mod receiver;
+mod reordering;
 mod rtt;
 mod sender;
 mod stats;

@@ -1,13 +1,14 @@
 //! Congestion control and pacing for a *path*, the reliable channel to one peer (RFC 9002, 7).
 //!
-//! A loss multiplies the window by 0.7. Without losses, the window grows by 0.53 datagrams per
-//! round trip. With these values, a flow gets the same share of a link as TCP Reno (RFC 9438, 4.3).
-//! It also makes better use of links with small buffers.
+//! A loss multiplies the window by 0.7, and is undone if the packet was only [late](super::reordering).
+//! Without losses, the window grows along CUBIC's [curve](super::curve), or as in TCP Reno if that is
+//! faster.
 //!
-//! While a queue is building up, the window grows only half as fast, since a cluster sends many
-//! flows through the same link.
+//! A cluster sends many flows through the same link, so it grows more gently than TCP in two ways. The
+//! [busy paths](super::flows) of a node share the curve's time. And while a queue is building up,
+//! Reno's growth is halved.
 //!
-//! Reno cannot fill a long link that loses packets at random. So the controller has a second mode,
+//! CUBIC cannot fill a long link that loses packets at random. So the controller has a second mode,
 //! as YeAH-TCP has (Baiocchi and others, 2007). It is in this *fast mode* while no queue shows and
 //! the [losses](super::losses) look random. A loss then leaves the window unchanged, and the window
 //! grows by a quarter per round trip, which is BBR's probing gain. Unlike YeAH-TCP, the controller
@@ -25,8 +26,11 @@
 
 use core::time::Duration;
 
+use super::curve::Curve;
+use super::flows::Flows;
 use super::lateness::Lateness;
-use super::losses::Losses;
+use super::losses::{Evidence, Losses};
+use super::reordering::Reordering;
 use super::{GRANULARITY, Rtt};
 
 /// The window of a new path, and the longest burst, in datagrams.
@@ -35,6 +39,9 @@ const INITIAL: usize = 10;
 /// The smallest window, in datagrams.
 const MINIMUM: usize = 2;
 
+/// The growth per round trip that gives a flow the same share as TCP Reno, in datagrams (RFC 9438, 4.3).
+const RENO: f64 = 0.53;
+
 /// The queueing delay at which the window halves. Slow start pauses at a quarter of this value.
 /// With this much delay, a membership probe is still answered within half of the default probe
 /// interval.
@@ -42,6 +49,9 @@ const MAX_QUEUE: Duration = Duration::from_millis(200);
 
 /// Queueing delay never shrinks the window below this many datagrams.
 const DRAINED: usize = 4;
+
+/// After this time without a use for its window, a path starts like a new one.
+const IDLE: Duration = Duration::from_secs(60);
 
 /// The largest datagram size used in window calculations, in bytes. A larger datagram counts as
 /// several.
@@ -55,6 +65,18 @@ const JUMBO_FRAME: usize = 9216;
 /// into the window.
 const PER_WINDOW: usize = 8;
 
+/// The state before the latest reduction, which returns if all its losses were false (RFC 9438, 4.9).
+#[derive(Clone, Copy)]
+struct Undo {
+    window: usize,
+    slow_start_threshold: usize,
+    curve: Curve,
+    /// The end of the recovery before. Losses of earlier packets belong to earlier reductions.
+    recovery: u64,
+    /// The number of losses since the reduction that have not turned out false.
+    losses: u32,
+}
+
 pub(super) struct Congestion {
     datagram: usize,
     /// The largest size that the window had just before a loss. `packet_limit` uses it, so that
@@ -65,11 +87,18 @@ pub(super) struct Congestion {
     slow_start_threshold: usize,
     /// The bytes that were acknowledged since the window last grew.
     acknowledged: usize,
+    curve: Curve,
+    undo: Option<Undo>,
+    /// When the window was last in use, and how many paths of the node were busy then.
+    used_at: Option<Duration>,
+    flows: u32,
     /// The serial number of the first packet sent after the window was last reduced for a loss.
     /// Losses of earlier packets cause no further reduction.
     recovery: u64,
     /// The serial of the first packet sent after the window was last reduced for delay.
     draining: u64,
+    /// The highest serial that has given a round-trip sample.
+    latest_sample: u64,
     /// The baseline: the part of the delay that is not caused by this path's own traffic.
     accepted_delay: Duration,
     /// The queueing delay: the latest delay minus `accepted_delay`.
@@ -78,6 +107,7 @@ pub(super) struct Congestion {
     idle_at: Duration,
     pub(super) lateness: Lateness,
     pub(super) losses: Losses,
+    pub(super) reordering: Reordering,
     /// How often the window was reduced.
     pub(super) events: u64,
 }
@@ -91,13 +121,19 @@ impl Congestion {
             window: INITIAL * datagram,
             slow_start_threshold: usize::MAX,
             acknowledged: 0,
+            curve: Curve::default(),
+            undo: None,
+            used_at: None,
+            flows: 1,
             recovery: 0,
             draining: 0,
+            latest_sample: 0,
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
             idle_at: Duration::ZERO,
             lateness: Lateness::default(),
             losses: Losses::default(),
+            reordering: Reordering::default(),
             events: 0,
         }
     }
@@ -119,6 +155,28 @@ impl Congestion {
             return limit;
         }
         (self.window.max(self.window_before_loss) / PER_WINDOW).clamp(DATAGRAM, limit)
+    }
+
+    /// Notes whether the window is in use, and forgets what the path knew about its link before a long idle
+    /// time. A trickle of messages does not keep that knowledge fresh.
+    pub(super) fn on_poll(&mut self, now: Duration, in_flight: usize, flows: &mut Flows) {
+        self.lateness.on_poll(now);
+        if self.used_at.take_if(|it| *it + IDLE <= now).is_some() {
+            self.window = INITIAL * self.datagram;
+            self.losses = Losses::default();
+            self.slow_start_to(usize::MAX);
+        }
+        if 2 * in_flight >= self.window.min(INITIAL * self.datagram) {
+            self.flows = flows.count(now, self.used_at.replace(now));
+        }
+    }
+
+    /// Forgets the earlier reductions.
+    fn slow_start_to(&mut self, threshold: usize) {
+        self.slow_start_threshold = threshold;
+        self.window_before_loss = 0;
+        self.curve = Curve::default();
+        self.undo = None;
     }
 
     pub(super) fn on_sent(&mut self, now: Duration, bytes: usize, rtt: Duration) {
@@ -152,58 +210,100 @@ impl Congestion {
         self.acknowledged += bytes;
         if self.acknowledged >= self.window {
             self.acknowledged -= self.window;
-            self.window += self.datagram * 53 / if rtt.shows_queue() { 200 } else { 100 };
+            self.window += self.growth_in_round_trip(rtt);
         }
+    }
+
+    /// The curve's time passes only in round trips that use the window (RFC 9438, 5.8).
+    fn growth_in_round_trip(&mut self, rtt: &Rtt) -> usize {
+        let reno = if rtt.shows_queue() { RENO / 2.0 } else { RENO };
+        let datagrams = self.curve.advance(rtt.smoothed() / self.flows, reno);
+        ((datagrams * self.datagram as f64) as usize).min(self.window / 2)
+    }
+
+    fn reduce_to(&mut self, window: usize) {
+        let in_datagrams = |bytes| bytes as f64 / self.datagram as f64;
+        self.curve = self.curve.after_reduction(in_datagrams(self.window), in_datagrams(window));
+        self.window = window;
+        self.events += 1;
     }
 
     /// Handles the loss of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_lost(&mut self, serial: u64, next: u64, was_in_spike: bool, rtt: &Rtt) {
-        self.losses.on_lost();
-        // A visible queue ends the fast mode anyway. If its losses voted, each overshoot and each
-        // change of route would leave a majority against random loss.
-        if !rtt.shows_queue() {
-            self.losses.vote(serial, was_in_spike);
-        } else if serial >= self.recovery {
-            self.losses.forget_vote();
-        }
-        if serial >= self.recovery && !self.is_in_fast_mode(rtt) {
-            self.window_before_loss = self.window_before_loss.max(self.window);
-            self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
+        let is_new = serial >= self.recovery;
+        let evidence = match (rtt.shows_queue(), is_new) {
+            (false, _) => Evidence::Delay { was_in_spike },
+            (true, true) => Evidence::NewOverflow,
+            (true, false) => Evidence::SameOverflow,
+        };
+        self.losses.on_lost(serial, evidence);
+        if is_new && !self.is_in_fast_mode(rtt) {
+            let Self { window, slow_start_threshold, curve, recovery, .. } = *self;
+            self.undo = Some(Undo { window, slow_start_threshold, curve, recovery, losses: 0 });
+            self.window_before_loss = self.window_before_loss.max(window);
+            self.reduce_to((window * 7 / 10).max(MINIMUM * self.datagram));
             self.slow_start_threshold = self.window;
             self.acknowledged = 0;
             self.recovery = next;
-            self.events += 1;
+            self.reordering.on_reduction();
+        }
+        if let Some(undo) = self.undo.as_mut().filter(|it| serial >= it.recovery) {
+            undo.losses = undo.losses.saturating_add(1);
+        }
+    }
+
+    /// Handles the arrival of transmission `serial`, which proves a loss false if the transmission was
+    /// declared lost. `next` is the next unused serial.
+    pub(super) fn on_echo(&mut self, serial: u64, next: u64) {
+        if !self.losses.retract(serial) {
+            return;
+        }
+        self.reordering.on_false_loss(serial, next);
+        if let Some(undo) = self.undo.as_mut().filter(|it| serial >= it.recovery) {
+            undo.losses = undo.losses.saturating_sub(1);
+        }
+        if let Some(undo) = self.undo.take_if(|it| it.losses == 0) {
+            self.window = self.window.max(undo.window);
+            self.slow_start_threshold = undo.slow_start_threshold;
+            self.curve = undo.curve;
+            self.recovery = undo.recovery;
         }
     }
 
     /// Handles the round-trip sample of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_delay(&mut self, serial: u64, next: u64, rtt: &Rtt) {
-        self.losses.on_delay(rtt.delay());
+        // An overtaken packet has taken a detour, which says nothing about the queue.
+        if serial >= self.latest_sample {
+            self.latest_sample = serial;
+            self.losses.on_delay(rtt.delay());
+        }
         if serial < self.recovery.max(self.draining) {
             return;
         }
         let delay = rtt.total_delay();
         self.accepted_delay = self.accepted_delay.min(delay);
         self.queue_delay = delay - self.accepted_delay;
-        if self.queue_delay > MAX_QUEUE {
-            let drained = self.window.min(DRAINED * self.datagram);
-            self.window = (self.window / 2).max(drained);
-            self.draining = next;
-            self.window_before_loss = 0;
-            self.events += 1;
-            // So small a window cannot fill a queue, so the delay has another cause.
-            if self.window == drained {
-                self.accepted_delay = delay;
-            }
+        if self.queue_delay <= MAX_QUEUE {
+            return;
         }
+        // Only so small a window shows that the delay has another cause. Other paths may also hold the queue just
+        // above the limit for a while. If each of them accepted that delay, the limit would rise for all.
+        let is_drained = self.window / self.datagram <= DRAINED;
+        let has_lasted = !rtt.shows_queue();
+        if is_drained && (has_lasted || self.queue_delay > MAX_QUEUE * 5 / 4) {
+            self.accepted_delay = delay;
+        }
+        self.reduce_to((self.window / 2).max(DRAINED * self.datagram).min(self.window));
+        self.draining = next;
+        self.window_before_loss = 0;
+        self.undo = None;
     }
 
     /// Collapses the window, since nothing was acknowledged for several probe timeouts.
     pub(super) fn on_persistent_congestion(&mut self) {
-        self.slow_start_threshold = self.slow_start_threshold.min(self.window).max(self.window / 2);
+        self.slow_start_to(self.slow_start_threshold.min(self.window).max(self.window / 2));
         self.window = MINIMUM * self.datagram;
         self.events += 1;
-        self.window_before_loss = 0;
     }
 
     fn is_in_fast_mode(&self, rtt: &Rtt) -> bool {

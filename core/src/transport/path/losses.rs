@@ -8,6 +8,7 @@
 //! Jitter makes the judgement of a single loss unreliable, so the recent losses vote. As in BBR
 //! version 2, loss above a fixed rate always counts as congestion.
 
+use alloc::collections::VecDeque;
 use core::time::Duration;
 
 /// A delay of this length always indicates a queue. CoDel begins to drop packets at 5 ms.
@@ -36,6 +37,29 @@ const ALL: u32 = 1 << 20;
 /// deviation of the moving average.
 const MAX_RATE: u32 = ALL * 3 / 100;
 
+/// This many losses are remembered, so that they can turn out to be false.
+const REMEMBERED: usize = 32;
+
+/// What is known about the cause of a loss.
+#[derive(Clone, Copy)]
+pub(super) enum Evidence {
+    /// No queue shows, so the delays around the packet decide its vote.
+    Delay { was_in_spike: bool },
+    /// A visible queue has overflowed. It ends the fast mode anyway. If such losses voted, each overshoot and
+    /// each change of route would leave a majority against random loss. So the loss only cancels one vote for
+    /// random loss, which ends that majority on a link that has recovered.
+    NewOverflow,
+    /// The window has already been reduced for this overflow.
+    SameOverflow,
+}
+
+/// A packet that was declared lost, and by how much that has changed the votes.
+#[derive(Clone, Copy)]
+struct Loss {
+    serial: u64,
+    vote: i8,
+}
+
 #[derive(Default)]
 pub(super) struct Losses {
     /// The queueing delays of the last two round-trip samples.
@@ -47,6 +71,7 @@ pub(super) struct Losses {
     /// The votes for random loss, minus the votes for congestion.
     votes: i8,
     rate: u32,
+    recent: VecDeque<Loss>,
 }
 
 impl Losses {
@@ -67,11 +92,31 @@ impl Losses {
         self.rate -= self.rate.div_ceil(RATE_PACKETS);
     }
 
-    pub(super) fn on_lost(&mut self) {
+    pub(super) fn on_lost(&mut self, serial: u64, evidence: Evidence) {
         self.rate += (ALL - self.rate) / RATE_PACKETS;
+        let before = self.votes;
+        match evidence {
+            Evidence::Delay { was_in_spike } => self.vote(serial, was_in_spike),
+            Evidence::NewOverflow => self.votes -= i8::from(self.votes > 0),
+            Evidence::SameOverflow => {}
+        }
+        if self.recent.len() == REMEMBERED {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(Loss { serial, vote: self.votes - before });
     }
 
-    pub(super) fn vote(&mut self, serial: u64, was_in_spike: bool) {
+    /// Takes the loss of a packet back, since the packet has arrived. Returns false unless the packet was
+    /// recently declared lost.
+    pub(super) fn retract(&mut self, serial: u64) -> bool {
+        let index = self.recent.iter().position(|it| it.serial == serial);
+        let Some(loss) = index.and_then(|it| self.recent.remove(it)) else { return false };
+        self.votes = (self.votes - loss.vote).clamp(MIN_VOTES, MAX_VOTES);
+        self.rate = self.rate.saturating_sub(ALL / RATE_PACKETS);
+        true
+    }
+
+    fn vote(&mut self, serial: u64, was_in_spike: bool) {
         let is_in_burst =
             self.latest.replace(serial).is_some_and(|it| it.abs_diff(serial) <= BURST);
         // A spike is weak evidence, since jitter puts up to half of all packets into one.
@@ -83,11 +128,6 @@ impl Losses {
             2
         };
         self.votes = (self.votes + vote).clamp(MIN_VOTES, MAX_VOTES);
-    }
-
-    /// Forgets one vote for random loss, so that the majority ends on a link that has recovered.
-    pub(super) fn forget_vote(&mut self) {
-        self.votes -= i8::from(self.votes > 0);
     }
 
     /// Whether the recent losses are moderate, and mostly unrelated to a queue.

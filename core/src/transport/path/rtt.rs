@@ -123,11 +123,11 @@ impl Rtt {
     /// The time after which an unacknowledged packet counts as lost, if a later packet has arrived.
     /// It allows for reordering by a quarter of a round trip (RFC 8985), or by the measured jitter
     /// if that is greater. A long path allows an eighth (RFC 9002), since each gap holds up its
-    /// whole send window.
-    pub(super) fn loss_delay(&self) -> Duration {
+    /// whole send window. `observed` is the [reordering](super::reordering) that the link has shown.
+    pub(super) fn loss_delay(&self, observed: Duration) -> Duration {
         let parts = if self.is_long() { 8 } else { 4 };
         let reordering = (self.smoothed / parts).max(2 * self.variation).max(GRANULARITY);
-        self.smoothed.max(self.latest) + reordering
+        self.smoothed.max(self.latest) + reordering.max(observed)
     }
 
     pub(super) fn probe_timeout(&self) -> Duration {

@@ -15,6 +15,7 @@ use core::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::congestion::Congestion;
+use super::flows::Flows;
 use super::lanes::Lanes;
 use super::mtu::Mtu;
 use super::queue::SendQueue;
@@ -75,13 +76,14 @@ struct Transmission {
     was_on_trial: bool,
 }
 
-/// The buffers that all paths share.
+/// What all paths of a node share.
 #[derive(Default)]
 pub(crate) struct Scratch {
     encoded: Vec<u8>,
     /// The arena from which chunks are sliced. It is reused once they are acknowledged.
     memory: BytesMut,
     budget: MemoryBudget,
+    flows: Flows,
 }
 
 impl Scratch {
@@ -262,7 +264,7 @@ impl Sender {
         limit: usize,
         scratch: &mut Scratch,
     ) -> Option<Packet> {
-        self.congestion.lateness.on_poll(now);
+        self.congestion.on_poll(now, self.buffer.in_flight, &mut scratch.flows);
         let limit = self.congestion.packet_limit(limit);
         // Reserve space for the part of the header that grows with the number of chunks in flight.
         // Full packets then all have the same length, and can be sent as a batch.
@@ -380,6 +382,7 @@ impl Sender {
             self.congestion.on_delay(ack.echo, self.buffer.next_serial(), &self.rtt);
         }
         if is_answer {
+            self.congestion.on_echo(ack.echo, self.buffer.next_serial());
             self.detect_losses(now);
         }
         sample
@@ -389,10 +392,11 @@ impl Sender {
     /// older than the loss delay, since it might otherwise just be reordered.
     fn detect_losses(&mut self, now: Duration) {
         self.loss_deadline = Duration::MAX;
+        let loss_delay = self.rtt.loss_delay(self.congestion.reordering.window(&self.rtt));
         self.buffer.detect_losses(|sent, serial, next| {
             let losses = &self.congestion.losses;
             let was_in_spike = *sent.was_in_spike.get_or_insert_with(|| losses.is_in_spike());
-            let deadline = sent.at + self.rtt.loss_delay();
+            let deadline = sent.at + loss_delay;
             match deadline <= now {
                 true => {
                     // Like a lost MTU probe, a failed trial is no sign of congestion (RFC 8899, 3).

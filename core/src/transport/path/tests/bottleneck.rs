@@ -1,7 +1,9 @@
 //! Simulates flows that always have data to send, and share a link with a tail-drop queue.
 
 use alloc::collections::VecDeque;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cell::RefCell;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -19,7 +21,7 @@ static FRAME: [u8; 20_000] = [0; 20_000];
 pub(super) struct Bottleneck {
     pub(super) now: Duration,
     /// The rate, in Mbit/s.
-    rate: f64,
+    pub(super) rate: f64,
     pub(super) rtt: Duration,
     /// The longest wait in the queue.
     queue: Duration,
@@ -28,6 +30,10 @@ pub(super) struct Bottleneck {
     pub(super) large_loss: f64,
     /// The longest random delay. It does not reorder the packets of a flow.
     pub(super) jitter: Duration,
+    /// The longest random delay that does reorder the packets of a path.
+    pub(super) scatter: Duration,
+    /// The share of a path's packets that later ones overtake, and their extra delay.
+    pub(super) late: (f64, Duration),
     pub(super) idle_at: Duration,
     offered: u32,
     dropped: u32,
@@ -49,6 +55,8 @@ impl Bottleneck {
             loss: 0.0,
             large_loss: 0.0,
             jitter: 2 * STEP,
+            scatter: Duration::ZERO,
+            late: (0.0, Duration::ZERO),
             idle_at: Duration::ZERO,
             offered: 0,
             dropped: 0,
@@ -90,17 +98,33 @@ impl Bottleneck {
         let delay = self.rtt / 2 + self.jitter.mul_f64(self.random.random());
         (!self.random.random_bool(self.loss)).then_some(self.idle_at + delay)
     }
+
+    /// The extra delay of a packet, during which later packets can overtake it.
+    fn detour(&mut self) -> Duration {
+        let (share, delay) = self.late;
+        if share > 0.0 && self.random.random_bool(share) {
+            delay
+        } else if self.scatter > Duration::ZERO {
+            self.scatter.mul_f64(self.random.random())
+        } else {
+            Duration::ZERO
+        }
+    }
 }
 
 /// Both ends of a path, and the packets between them with their arrival times.
 pub(super) struct Path {
     pub(super) sender: Sender,
     receiver: Receiver,
-    scratch: Scratch,
+    scratch: Rc<RefCell<Scratch>>,
     /// The time between two runs of the sender's driver.
     pub(super) period: Duration,
     runs_at: Duration,
     pub(super) discovers_mtu: bool,
+    /// Whether the application has stopped adding data.
+    pub(super) is_idle: bool,
+    /// When the latest packet would arrive without a detour.
+    arrives_at: Duration,
     outbound: VecDeque<(Duration, Packet)>,
     inbound: VecDeque<(Duration, Packet)>,
 }
@@ -112,13 +136,21 @@ impl Path {
         Self {
             sender,
             receiver: Receiver::new(true),
-            scratch: Scratch::default(),
+            scratch: Rc::default(),
             period: STEP,
             discovers_mtu: false,
+            is_idle: false,
             runs_at: Duration::ZERO,
+            arrives_at: Duration::ZERO,
             outbound: VecDeque::new(),
             inbound: VecDeque::new(),
         }
+    }
+
+    /// Paths that begin at the same node.
+    pub(super) fn of_one_node(count: usize) -> Vec<Self> {
+        let scratch = Rc::default();
+        (0..count).map(|_| Self { scratch: Rc::clone(&scratch), ..Self::new() }).collect()
     }
 
     fn send(&mut self, link: &mut Bottleneck) {
@@ -128,19 +160,27 @@ impl Path {
             packet.mtu.and_then(|answer| self.sender.mtu.discovery.on_message(answer));
         }
         self.sender.handle_timeout(now);
-        while self.sender.bulk.bytes() < 2 << 20 {
+        while !self.is_idle && self.sender.bulk.bytes() < 2 << 20 {
             self.sender.bulk.push(Bulk::of(Bytes::from_static(&FRAME), Bytes::new()));
         }
-        while let Some(packet) = self.sender.poll(now, DATAGRAM, &mut self.scratch) {
+        let scratch = self.scratch.clone();
+        while let Some(packet) = self.sender.poll(now, DATAGRAM, &mut scratch.borrow_mut()) {
             let bytes = packet.data.as_ref().map_or(0, |data| data.chunk.size());
-            self.outbound.extend(link.pass(bytes).map(|at| (at, packet)));
+            self.transmit(link, packet, bytes);
         }
         if self.discovers_mtu
             && let Some(probe) = self.sender.take_mtu_probe(now, DATAGRAM)
         {
             let packet = Packet { mtu: Some(probe), ..Packet::default() };
-            self.outbound.extend(link.pass(probe.padding()).map(|at| (at, packet)));
+            self.transmit(link, packet, probe.padding());
         }
+    }
+
+    fn transmit(&mut self, link: &mut Bottleneck, packet: Packet, bytes: usize) {
+        let Some(at) = link.pass(bytes) else { return };
+        self.arrives_at = self.arrives_at.max(at);
+        let at = self.arrives_at + link.detour();
+        self.outbound.insert(self.outbound.partition_point(|it| it.0 <= at), (at, packet));
     }
 
     fn receive(&mut self, link: &Bottleneck) -> usize {

@@ -1,6 +1,8 @@
 //! Tests congestion control and pacing on a simulated link. The seed is fixed, so each test has the
 //! same result in every run.
 
+use alloc::vec::Vec;
+
 use super::bottleneck::{Bottleneck, Flow, MS, Path};
 use super::cubic::Cubic;
 
@@ -19,13 +21,20 @@ fn a_longer_route_becomes_the_new_minimum() {
 
 #[test]
 fn a_standing_queue_does_not_raise_its_own_limit() {
-    let mut link = Bottleneck::new(20.0, 20 * MS, 10_000 * MS);
-    let mut paths = [(); 2].map(|()| Path::new());
-    for _ in 0..60 {
-        link.run(1, &mut paths.each_mut().map(|it| it as &mut dyn Flow));
-        assert!(link.idle_at < link.now + 250 * MS, "at {:?}", link.now);
+    let of_nodes = |count| Vec::from_iter((0..count).map(|_| Path::new()));
+    for (rate, mut paths) in [(20.0, of_nodes(2)), (4.0, of_nodes(8)), (4.0, Path::of_one_node(10))]
+    {
+        let mut link = Bottleneck::new(rate, 20 * MS, 10_000 * MS);
+        // The probes of the failure detector have measured the empty link.
+        paths.iter_mut().for_each(|it| it.sender.rtt.update(link.now, link.rtt));
+        let mut flows = Vec::from_iter(paths.iter_mut().map(|it| it as &mut dyn Flow));
+        link.run(5, &mut flows);
+        for _ in 0..55 {
+            link.run(1, &mut flows);
+            assert!(link.idle_at < link.now + 250 * MS, "{} paths at {:?}", flows.len(), link.now);
+        }
+        assert!(link.drop_rate() == 0.0);
     }
-    assert!(link.drop_rate() == 0.0);
 }
 
 #[test]
@@ -120,5 +129,89 @@ fn a_path_recovers_when_its_route_becomes_long_and_lossy() {
         link.run(15, &mut [&mut path]);
         let shares = link.run(10, &mut [&mut path]);
         assert!(shares[0] > 0.5, "{rtt:?}: {shares:?}");
+    }
+}
+
+#[test]
+fn reordering_is_no_congestion() {
+    for (scatter, late) in [(20, 0.0), (40, 0.0), (0, 0.05)] {
+        let mut link = Bottleneck::new(20.0, 40 * MS, 50 * MS);
+        link.scatter = scatter * MS;
+        link.late = (late, 15 * MS);
+        let shares = link.run(10, &mut [&mut Path::new()]);
+        assert!(shares[0] > 0.8, "{scatter} ms, {late}: {shares:?}");
+    }
+}
+
+/// The queue never overflows, so each reduction is needless.
+#[test]
+fn a_false_loss_is_undone() {
+    let mut link = Bottleneck::new(100.0, 80 * MS, 1000 * MS);
+    link.late = (0.01, 30 * MS);
+    let mut path = Path::new();
+    let shares = link.run(3, &mut [&mut path]);
+    assert!(path.sender.stats().congestion_events > 0);
+    assert!(link.drop_rate() == 0.0);
+    assert!(shares[0] > 0.5, "{shares:?}");
+}
+
+#[test]
+fn late_packets_do_not_make_the_losses_of_a_short_queue_look_random() {
+    for rtt in [20, 40, 80] {
+        let mut link = Bottleneck::new(20.0, rtt * MS, 3 * MS);
+        link.late = (0.01, 10 * MS);
+        let shares = link.run(20, &mut [&mut Path::new(), &mut Cubic::new()]);
+        assert!(shares[1] > 1.0 / 3.0, "{rtt} ms: {shares:?}");
+    }
+}
+
+#[test]
+fn a_path_fills_a_route_that_has_become_longer() {
+    let mut link = Bottleneck::new(30.0, 20 * MS, 50 * MS);
+    let mut path = Path::new();
+    link.run(2, &mut [&mut path]);
+    link.rtt = 300 * MS;
+    link.run(10, &mut [&mut path]);
+    let shares = link.run(20, &mut [&mut path]);
+    assert!(shares[0] > 0.6, "{shares:?}");
+}
+
+#[test]
+fn only_an_idle_minute_lets_a_path_start_anew() {
+    for (idle, starts_anew) in [(50, false), (70, true)] {
+        let mut link = Bottleneck::new(5.0, 80 * MS, 50 * MS);
+        let mut path = Path::new();
+        link.run(5, &mut [&mut path]);
+        link.rate = 100.0;
+        path.is_idle = true;
+        link.run(idle, &mut [&mut path]);
+        path.is_idle = false;
+        let shares = link.run(4, &mut [&mut path]);
+        assert_eq!(shares[0] > 0.5, starts_anew, "after {idle} s: {shares:?}");
+    }
+}
+
+/// With Reno's growth, a path gets 2 % of this link.
+#[test]
+fn a_path_does_not_yield_for_ever_to_the_queue_of_another_flow() {
+    let mut link = Bottleneck::new(20.0, 80 * MS, 500 * MS);
+    let flows: &mut [&mut dyn Flow] = &mut [&mut Path::new(), &mut Cubic::new()];
+    link.run(25, flows);
+    let shares = link.run(40, flows);
+    assert!(shares[0] > 0.04 && shares[1] > 1.0 / 3.0, "{shares:?}");
+}
+
+/// The baselines are CUBIC's shares beside ten paths with Reno's growth.
+#[test]
+fn the_paths_of_a_node_share_their_growth() {
+    for (rate, queue, baseline) in [(100.0, 50, 0.2), (20.0, 500, 0.8)] {
+        let mut link = Bottleneck::new(rate, 80 * MS, queue * MS);
+        let mut paths = Path::of_one_node(10);
+        let mut cubic = Cubic::new();
+        let mut flows = Vec::from_iter(paths.iter_mut().map(|it| it as &mut dyn Flow));
+        flows.push(&mut cubic);
+        link.run(25, &mut flows);
+        let shares = link.run(20, &mut flows);
+        assert!(shares[10] > 0.9 * baseline, "{rate} Mbit/s: {shares:?}");
     }
 }
