@@ -4,14 +4,19 @@
 //! protocols with those of other crates.
 #![forbid(unsafe_code)]
 
+extern crate alloc;
+
 pub mod announcing;
 mod arrivals;
+#[path = "../../core/src/transport/path/tests/cubic.rs"]
+mod cubic;
 pub mod grid;
 mod identity;
 pub mod idle;
 pub mod load;
 mod machines;
 mod relay;
+pub mod shapes;
 mod station;
 pub mod steady;
 pub mod testbed;

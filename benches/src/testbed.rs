@@ -20,6 +20,7 @@ use rumormill_core::stacks::standard;
 use rumormill_core::wire::{Label, decode_frame};
 
 use crate::Identity;
+use crate::cubic::Fate;
 
 /// The headers of IPv4 and UDP.
 const HEADERS: usize = 28;
@@ -34,6 +35,8 @@ pub struct Network {
     pub delay: Duration,
     /// A random further delay of up to this time, which reorders datagrams.
     pub jitter: Duration,
+    /// The share of the datagrams to node 0 that are late, and by how much.
+    pub late: (f64, Duration),
     /// The probability that a datagram is lost.
     pub loss: f64,
     /// A slow link that all datagrams to node 0 must pass.
@@ -455,6 +458,13 @@ impl Testbed {
         self.nodes[node].captured.take().unwrap_or_default()
     }
 
+    /// Sends a packet of another flow through the bottleneck.
+    pub(crate) fn cross(&mut self, size: usize) -> Fate {
+        let link = self.network.bottleneck.expect("the network has a bottleneck");
+        let is_lost = link.pass(&mut self.link_idle_at, self.now, size).is_none();
+        Fate { known_at: self.link_idle_at + 2 * self.network.delay, is_lost }
+    }
+
     fn schedule(&mut self, at: Duration, node: usize, due: Due) {
         self.scheduled += 1;
         self.events.push(Reverse((at, self.scheduled, node, due)));
@@ -595,6 +605,10 @@ impl Testbed {
         }
         if let Some(link) = impairment.downlink {
             leaves = link.pass(&mut self.nodes[to].downlink_idle_at, leaves, size)?;
+        }
+        let (share, lateness) = self.network.late;
+        if to == 0 && share > 0.0 && self.random.random_bool(share) {
+            leaves += lateness;
         }
         Some(leaves + delay + impairment.delay + jitter.mul_f64(self.random.random()))
     }

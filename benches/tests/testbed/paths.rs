@@ -4,6 +4,7 @@
 use std::iter;
 use std::time::Duration;
 
+use rumormill_benches::shapes::Shape;
 use rumormill_benches::testbed::{Bottleneck, Testbed};
 use rumormill_benches::workloads::{finish, message};
 use rumormill_core::cluster::Config;
@@ -222,4 +223,13 @@ fn a_widened_window_of_short_messages_is_reported_after_an_outage() {
     testbed.network.loss = 0.0;
     testbed.run_for(60_000 * MS);
     assert_eq!(read(&mut testbed, id), [0, published]);
+}
+
+/// The tests of `transport::path` cover all shapes. These two also depend on the windows of a topic.
+#[test]
+fn a_topic_keeps_its_rate_on_a_link_that_reorders_or_becomes_longer() {
+    for (shape, least) in [(Shape::Scattered, 14.0), (Shape::LongerRoute, 18.0)] {
+        let rates = shape.measure(1);
+        assert!(rates.node >= least && !rates.has_suspected, "{shape}: {rates:?}");
+    }
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
+use super::cubic::{Cubic, Fate};
 use crate::protocols::path::MtuDiscovery;
 use crate::transport::path::{Bulk, Packet, Receiver, Rtt, Scratch, Sender};
 
@@ -210,5 +211,15 @@ impl Flow for Path {
             self.send(link);
         }
         self.receive(link)
+    }
+}
+
+impl Flow for Cubic {
+    fn step(&mut self, link: &mut Bottleneck) -> usize {
+        self.send(link.now, link.rtt, |bytes| {
+            let arrival = link.pass(bytes);
+            let known_at = arrival.map_or(link.idle_at + link.rtt, |at| at + link.rtt / 2);
+            Fate { known_at, is_lost: arrival.is_none() }
+        })
     }
 }

@@ -1,9 +1,8 @@
-//! A model of TCP CUBIC (RFC 9438) with ideal loss recovery, as a competitor for paths.
+//! A model of TCP CUBIC (RFC 9438) with ideal loss recovery, as a competitor for paths. The benchmarks
+//! include this file, too.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
-
-use super::bottleneck::{Bottleneck, Flow};
 
 const SEGMENT: usize = 1500;
 const C: f64 = 0.4;
@@ -19,14 +18,14 @@ pub(super) struct Cubic {
     /// The window that Reno would have.
     reno: f64,
     reduced_at: Duration,
-    flight: VecDeque<Segment>,
+    /// When each segment was sent, and what becomes of it.
+    flight: VecDeque<(Duration, Fate)>,
 }
 
-struct Segment {
-    sent_at: Duration,
-    /// When the sender learns the segment's fate.
-    known_at: Duration,
-    is_lost: bool,
+pub(super) struct Fate {
+    /// When the sender learns whether the segment has arrived.
+    pub(super) known_at: Duration,
+    pub(super) is_lost: bool,
 }
 
 impl Cubic {
@@ -34,12 +33,12 @@ impl Cubic {
         Self { window: 10.0, ..Self::default() }
     }
 
-    fn grow(&mut self, link: &Bottleneck) {
+    fn grow(&mut self, now: Duration, rtt: Duration) {
         let Some(plateau) = self.plateau else {
             self.window += 1.0;
             return;
         };
-        let elapsed = (link.now + link.rtt - self.reduced_at).as_secs_f64();
+        let elapsed = (now + rtt - self.reduced_at).as_secs_f64();
         let time = elapsed - libm::cbrt(plateau * (1.0 - BETA) / C);
         let target = (plateau + C * time * time * time).clamp(self.window, 1.5 * self.window);
         self.reno += ALPHA / self.window;
@@ -52,27 +51,26 @@ impl Cubic {
         self.reno = self.window;
         self.reduced_at = now;
     }
-}
 
-impl Flow for Cubic {
-    fn step(&mut self, link: &mut Bottleneck) -> usize {
+    /// Fills the window through `pass`, which gets the length of a segment. Returns the bytes that have been
+    /// acknowledged since the last call.
+    pub(super) fn send(
+        &mut self,
+        now: Duration,
+        rtt: Duration,
+        mut pass: impl FnMut(usize) -> Fate,
+    ) -> usize {
         let mut delivered = 0;
-        while let Some(segment) = self.flight.pop_front_if(|it| it.known_at <= link.now) {
-            delivered += if segment.is_lost { 0 } else { SEGMENT };
-            match segment.is_lost {
-                _ if segment.sent_at < self.reduced_at => {}
-                true => self.reduce(link.now),
-                false => self.grow(link),
+        while let Some((sent_at, fate)) = self.flight.pop_front_if(|it| it.1.known_at <= now) {
+            delivered += if fate.is_lost { 0 } else { SEGMENT };
+            match fate.is_lost {
+                _ if sent_at < self.reduced_at => {}
+                true => self.reduce(now),
+                false => self.grow(now, rtt),
             }
         }
         while self.flight.len() < self.window as usize {
-            let arrival = link.pass(SEGMENT);
-            let known_at = arrival.map_or(link.idle_at + link.rtt, |at| at + link.rtt / 2);
-            self.flight.push_back(Segment {
-                sent_at: link.now,
-                known_at,
-                is_lost: arrival.is_none(),
-            });
+            self.flight.push_back((now, pass(SEGMENT)));
         }
         delivered
     }
