@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rumormill_benches::load::{Load, Service, Transfer, zoned};
 use rumormill_benches::steady::Fault;
-use rumormill_benches::testbed::{Impairment, Testbed};
+use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
 use rumormill_benches::workloads::{finish, local, send};
 use rumormill_core::cluster::Config;
 
@@ -203,4 +203,14 @@ fn members_that_do_not_move_keep_their_parents_and_delay_no_other() {
     let load = transfer.run(2000);
     assert_eq!(staying(&transfer.testbed), before);
     assert!(load.time <= ms(1100), "{load}");
+}
+
+/// Each hop of a saturated tree adds queueing delay, so the leaves are over a second behind.
+#[test]
+fn a_saturated_stream_keeps_its_planned_tree() {
+    let mut transfer = Transfer::new(Service::Broadcast, 15, zoned, 1);
+    transfer.testbed.network.uplink = Some(Bottleneck { rate: 4e6, queue: ms(250) });
+    let load = transfer.run(6000);
+    assert!(load.time > ms(30_000));
+    assert_even(load);
 }

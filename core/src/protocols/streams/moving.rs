@@ -6,9 +6,13 @@
 //!
 //! ```text
 //! every period, for each stream for which this node has credit
-//!   if this node has not reached a lead that is LAG_PERIODS old then
+//!   if this node has not reached a lead that is LAG_PERIODS old,
+//!   and at this period's pace the greatest lead is over HORIZON periods away then
 //!     parent ← the member with the greatest lead
 //! ```
+//!
+//! The second condition tells a slow parent from a saturated tree. There, each hop adds queueing delay,
+//! so the leaves are seconds behind. But they keep the pace, and a move would only overload another relay.
 //!
 //! A descendant is never ahead, so a move forms no cycle. The node's own link may be the slow one,
 //! and then no parent helps. Moves therefore back off exponentially until the node has caught up.
@@ -26,6 +30,10 @@ use crate::{Context, Neighborhood, Peer};
 /// The shortest and the longest pause between two moves, in periods.
 const PAUSES: (u8, u8) = (4, 64);
 
+/// The longest delay that counts as queueing, in periods. It is 8 s by default. A parent that supplies a tenth
+/// of the stream's rate exceeds it within a second, and a parent that supplies half of the rate within 8 s.
+const HORIZON: u64 = 16;
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) struct Steadiness<P: Peer> {
@@ -38,7 +46,8 @@ pub(super) struct Steadiness<P: Peer> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Pursuit<P: Peer> {
-    /// The greatest lead of each recent period. The last entry is for the current period.
+    /// The greatest lead of each recent period. The last entry is for the current period. The first is due
+    /// at the end of this period, and is lowered to the position that shows a sufficient pace.
     leads: [Option<Lead<P>>; LAG_PERIODS + 1],
     /// The length of the latest pause, in periods.
     pause: u8,
@@ -65,6 +74,9 @@ impl<P: Peer> Pursuit<P> {
         let leader = self.leads.into_iter().flatten().max_by_key(|it| it.next);
         let is_lagging = self.leads[0].take().is_some();
         self.leads.rotate_left(1);
+        if let Some((due, leader)) = self.leads[0].as_mut().zip(leader) {
+            due.next = due.next.min(next + (leader.next - next).div_ceil(HORIZON));
+        }
         self.left = self.left.saturating_sub(1);
         if !is_lagging || self.left > 0 {
             return None;
