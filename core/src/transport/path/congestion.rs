@@ -217,7 +217,14 @@ impl Congestion {
     /// The curve's time passes only in round trips that use the window (RFC 9438, 5.8).
     fn growth_in_round_trip(&mut self, rtt: &Rtt) -> usize {
         let reno = if rtt.shows_queue() { RENO / 2.0 } else { RENO };
-        let datagrams = self.curve.advance(rtt.smoothed() / self.flows, reno);
+        // A loss-based flow that keeps a deep queue full makes all flows lose packets whenever it overflows.
+        // Their windows then converge only slowly, so a lone path catches up at twice the speed.
+        let is_crowded_out = self.accepted_delay > MAX_QUEUE && self.queue_delay > MAX_QUEUE / 4;
+        let time = match self.flows {
+            1 if is_crowded_out => 2 * rtt.smoothed(),
+            flows => rtt.smoothed() / flows,
+        };
+        let datagrams = self.curve.advance(time, reno);
         ((datagrams * self.datagram as f64) as usize).min(self.window / 2)
     }
 

@@ -198,7 +198,7 @@ fn a_path_does_not_yield_for_ever_to_the_queue_of_another_flow() {
     let flows: &mut [&mut dyn Flow] = &mut [&mut Path::new(), &mut Cubic::new()];
     link.run(25, flows);
     let shares = link.run(40, flows);
-    assert!(shares[0] > 0.04 && shares[1] > 1.0 / 3.0, "{shares:?}");
+    assert!(shares[0] > 0.08 && shares[1] > 1.0 / 3.0, "{shares:?}");
 }
 
 /// The baselines are CUBIC's shares beside ten paths with Reno's growth.
@@ -213,5 +213,20 @@ fn the_paths_of_a_node_share_their_growth() {
         link.run(25, &mut flows);
         let shares = link.run(20, &mut flows);
         assert!(shares[10] > 0.9 * baseline, "{rate} Mbit/s: {shares:?}");
+    }
+}
+
+#[test]
+fn cubic_keeps_a_third_of_a_route_that_has_become_longer() {
+    for queue in [20, 50, 150] {
+        let mut link = Bottleneck::new(30.0, 20 * MS, queue * MS);
+        let mut path = Path::new();
+        link.run(3, &mut [&mut path]);
+        link.rtt = 300 * MS;
+        link.run(5, &mut [&mut path]);
+        let flows: &mut [&mut dyn Flow] = &mut [&mut path, &mut Cubic::new()];
+        link.run(20, flows);
+        let shares = link.run(60, flows);
+        assert!(shares[1] > 1.0 / 3.0, "queue of {queue} ms: {shares:?}");
     }
 }
