@@ -14,6 +14,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
+use rumormill_core::cluster::reachability::Reachability;
 use rumormill_core::cluster::{Config, Endpoint, Event, Requirement, Warning, topics};
 use rumormill_core::reach::Outcome;
 use rumormill_core::stacks::standard;
@@ -47,6 +48,10 @@ pub struct Network {
     pub mtu: Option<usize>,
     /// The pairs of sender and receiver between which no datagram passes.
     pub blocked: BTreeSet<(usize, usize)>,
+    /// The pairs between which no packet of over 1,000 bytes passes.
+    pub narrow: BTreeSet<(usize, usize)>,
+    /// The pairs that have a loss rate of their own.
+    pub lossy: BTreeMap<(usize, usize), f64>,
 }
 
 /// What is wrong with the network of one node.
@@ -116,6 +121,8 @@ pub struct Record {
     pub warnings: Vec<Warning>,
     /// The gauge statistics that the nodes have collected.
     pub stats: Vec<Stats>,
+    /// The results of the tests of reachability.
+    pub reachability: Vec<Reachability>,
 }
 
 impl Record {
@@ -531,6 +538,7 @@ impl Testbed {
                 }
                 Event::Warning(warning) => self.record.warnings.push(warning),
                 Event::Stats { stats, .. } => self.record.stats.push(*stats),
+                Event::Reachability(result) => self.record.reachability.push(*result),
                 _ => {}
             }
         }
@@ -581,6 +589,7 @@ impl Testbed {
     fn arrival(&mut self, from: usize, to: usize, size: usize) -> Option<Duration> {
         let Network { delay, jitter, loss, bottleneck, uplink, mtu, .. } = self.network;
         let impairment = self.nodes[to].impairment;
+        let loss = self.network.lossy.get(&(from, to)).copied().unwrap_or(loss);
         let loss = loss.max(impairment.loss).max(self.nodes[from].impairment.loss);
         self.record.datagrams += 1;
         self.record.bytes += size as u64;
@@ -589,7 +598,8 @@ impl Testbed {
             *self.record.links.entry((from, to)).or_default() += size as u64;
             leaves = link.pass(&mut self.nodes[from].uplink_idle_at, leaves, size)?;
         }
-        let is_too_long = to == 0 && mtu.is_some_and(|mtu| size > mtu);
+        let is_too_long = to == 0 && mtu.is_some_and(|mtu| size > mtu)
+            || size > 1000 && self.network.narrow.contains(&(from, to));
         if self.random.random_bool(loss)
             || is_too_long
             || self.network.blocked.contains(&(from, to))

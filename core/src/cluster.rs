@@ -34,6 +34,7 @@ mod view;
 pub use crate::driver::session::{Encryption, ForwardSecrecy};
 pub use crate::reach::{Outcome, Uncertainty};
 pub use crate::transport::path::PathStats;
+pub use crate::util::histogram::Histogram;
 pub use builder::{EndpointBuilder, StartError};
 pub use capabilities::Capability;
 #[doc(hidden)]
@@ -52,7 +53,7 @@ pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use services::search::{Hit, SearchId};
 pub use services::size::{Aggregate, Size};
-pub use services::{Unflushed, gauges, hosting, map, placement, queries, topics};
+pub use services::{Unflushed, gauges, hosting, map, placement, queries, reachability, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

@@ -26,7 +26,7 @@
 //! | topics: `Change`, `Table`, `Ack`, `Repair`, `Pause` | all frames that are not urgent | The suites `topics-overtaking-2` and `topics-duplex-2` check it. |
 //! | topics: `Ask` | the same, unless the node's own publication, `Lost` or `Ask` is among them | `Ask` still follows all that it asks about. |
 //! | queries with up to 1 KiB of payload, and their other short messages | a long queue without frames of queries, with up to half of the link | The protocol's messages keep their order. |
-//! | gauges, negotiation | all frames that are not urgent | Each protocol's messages keep their order. |
+//! | gauges, negotiation, reachability | all frames that are not urgent | Each protocol's messages keep their order. |
 //! | handover: all but `Give` and `Poll` | all frames that are not urgent | The `handover-*` suites reorder all messages. |
 //! | `WritesAck` | all frames that are not urgent | It concerns only writes that travel in the opposite direction. |
 //! | `MapSkipped` | all frames that are not urgent | It only makes a replica mark itself sooner. |
@@ -40,6 +40,7 @@
 pub(crate) mod frame;
 mod order;
 pub(crate) mod path;
+mod probes;
 mod recycling;
 mod run;
 mod table;
@@ -55,6 +56,7 @@ use rand::{RngExt, SeedableRng};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, PathFrame, Receipt};
 use self::path::{Bulk, Class, FRAGMENT, Fragment, LARGEST, Lane, MtuMessage, Packet};
+use self::probes::Probes;
 use self::run::Run;
 use self::table::Paths;
 use crate::SocketPeer;
@@ -98,9 +100,7 @@ pub(crate) struct Transport {
     run: Run,
     /// The messages that were queued since the latest flush.
     unflushed: usize,
-    /// The target, sequence number and send time of the latest membership ping. Its ack yields a
-    /// round-trip sample.
-    probe: Option<(SocketPeer, u16, Duration)>,
+    pub(crate) probes: Probes,
     /// Chooses the members through which acknowledgement requests are relayed.
     random: Xoshiro256PlusPlus,
     /// The chunks and bulk frames that could not be decoded.
@@ -131,7 +131,7 @@ impl Transport {
             latest: None,
             run: Run::default(),
             unflushed: 0,
-            probe: None,
+            probes: Probes::default(),
             random: SeedableRng::seed_from_u64(seed),
             garbled: 0,
             repair_bytes: 0,
@@ -166,7 +166,7 @@ impl Transport {
         if let (Some(Kind::Ping { number, prober: None }), &[to]) = (probe(&frame), to)
             && number != ANNOUNCEMENT
         {
-            self.probe = Some((to, number, now));
+            self.probes.on_sent(now, to, number);
         }
         self.datagrams.send(now, to, &frame);
     }
@@ -464,9 +464,9 @@ impl Transport {
                 _ => {}
             }
         } else if let Some(Kind::Ack { number, prober: None }) = probe(frame)
-            && let Some((.., sent)) = self.probe.take_if(|it| (it.0, it.1) == (from, number))
+            && let Some(sample) = self.probes.on_ack(now, from, number)
         {
-            self.paths.measure(now, from, now - sent);
+            self.paths.measure(now, from, sample);
         }
         true
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod budget;
 pub(crate) mod buffer;
+pub(crate) mod histogram;
 pub(crate) mod id;
 pub(crate) mod index;
 pub mod peer_index;

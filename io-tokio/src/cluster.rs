@@ -38,6 +38,7 @@ pub mod map;
 mod moving;
 pub mod placement;
 pub mod queries;
+pub mod reachability;
 mod requirement;
 mod resolver;
 mod search;

@@ -265,6 +265,7 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
                     "moving",
                     "multiplexing",
                     "overtaking",
+                    "reachability",
                     "relaying",
                     "turnover",
                     "currency",

@@ -13,6 +13,7 @@ mod load;
 mod map;
 mod origins;
 mod paths;
+mod reachability;
 mod replicas;
 mod services;
 mod steady;

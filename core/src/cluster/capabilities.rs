@@ -83,11 +83,13 @@ pub enum Capability {
     /// The member collects and relays the updates of members that [linger](Config::linger). Members without
     /// this capability get these updates in the ordinary way.
     Collecting,
+    /// The member takes part in a test of [reachability](super::reachability).
+    Reachability,
 }
 
 impl Capability {
     /// All capabilities, in the order of their bits. Append new ones.
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -103,6 +105,7 @@ impl Capability {
         Self::Turnover,
         Self::Currency,
         Self::Collecting,
+        Self::Reachability,
     ];
 
     fn bit(self) -> u64 {
@@ -128,6 +131,7 @@ impl fmt::Display for Capability {
             Self::Turnover => "turnover",
             Self::Currency => "currency",
             Self::Collecting => "collecting",
+            Self::Reachability => "reachability",
         })
     }
 }

@@ -195,6 +195,7 @@ impl Endpoint {
         metrics.separations = self.view.separations.count;
         self.services.topics.report(&mut metrics);
         self.services.map.report(&mut metrics);
+        metrics.add_probes(&self.view, &self.transport);
         metrics.add_transport(&self.transport, self.host.work);
         metrics
     }

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use super::gauges::{CollectionId, Stats};
 use super::hosting::Problem;
 use super::map::WriteId;
+use super::reachability::Reachability;
 use super::topics::PublicationId;
 use super::{Capability, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
@@ -186,6 +187,9 @@ pub enum Event {
         /// The statistics.
         stats: Box<Stats>,
     },
+    /// The result of [`Endpoint::test_reachability`](super::Endpoint::test_reachability). `Cluster`
+    /// returns it instead.
+    Reachability(Box<Reachability>),
 }
 
 /// A problem that the node cannot solve itself. Its text says what to check.

@@ -3,10 +3,13 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::Serialize;
 
 use super::endpoint::mechanisms::Mechanisms;
+use super::view::NodeView;
+use super::{Histogram, MemberState, Outcome};
 use crate::SocketPeer;
 use crate::driver::{Counters, Work};
 use crate::transport::Transport;
@@ -97,6 +100,21 @@ pub struct Metrics {
     pub retransmissions: u64,
     /// The [congestion events](super::PathStats::congestion_events) of all paths.
     pub congestion_events: u64,
+    /// The live members that have answered their last five probes only through other members. Data that
+    /// needs the direct link, such as a query, does not reach them.
+    pub indirect_members: BTreeSet<SocketPeer>,
+    /// Whether this node has lost many of its last 40 probes, although their targets are healthy. That points
+    /// to this node's own host or network.
+    pub loses_probes: bool,
+    /// Probes of the failure detector that their target has not answered directly before the next probe.
+    pub unanswered_probes: u64,
+    /// The round trips of the probes that were answered directly.
+    pub probe_round_trips: Histogram,
+    /// The times from a broadcast, write or publication of this node until its successful confirmation.
+    pub confirmation_times: Histogram,
+    /// The ages of other nodes' writes to the map when they arrive, without the first copy of the map. An age
+    /// compares two clocks, so it includes their offset, and is at least zero.
+    pub write_ages: Histogram,
     #[serde(skip)]
     pub(crate) mechanisms: Mechanisms,
 }
@@ -113,6 +131,21 @@ impl Metrics {
         self.counters = transport.datagrams.counters(work);
         if transport.garbled > 0 {
             self.refused.insert("a path has carried a garbled message".into(), transport.garbled);
+        }
+    }
+
+    pub(super) fn add_probes(&mut self, view: &NodeView, transport: &Transport) {
+        self.unanswered_probes = transport.probes.unanswered;
+        self.probe_round_trips = transport.probes.round_trips.clone();
+        self.indirect_members = view.indirect_members().collect();
+        let is_alive = |id| view.get(id).is_some_and(|it| it.state == MemberState::Alive);
+        let is_healthy = |id| is_alive(id) && !self.indirect_members.contains(&id);
+        self.loses_probes = transport.probes.are_many_lost(view.neighbors().count(), is_healthy);
+    }
+
+    pub(super) fn on_outcome(&mut self, outcome: &Outcome<SocketPeer>, elapsed: Duration) {
+        if let Outcome::Met(_) = outcome {
+            self.confirmation_times.record(elapsed);
         }
     }
 

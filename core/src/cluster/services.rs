@@ -16,6 +16,7 @@ pub(super) mod machine;
 pub mod map;
 pub mod placement;
 pub mod queries;
+pub mod reachability;
 mod relay;
 pub(super) mod search;
 pub(super) mod size;
@@ -34,6 +35,7 @@ use self::keys::KeyJobs;
 use self::map::MapService;
 use self::placement::{Placements, Shard};
 use self::queries::QueriesService;
+use self::reachability::ReachabilityService;
 use self::search::Searches;
 use self::size::Estimator;
 use self::topics::TopicsService;
@@ -105,6 +107,7 @@ pub(super) struct Services {
     pub(super) topics: TopicsService,
     pub(super) queries: QueriesService,
     pub(super) gauges: GaugesService,
+    pub(super) reachability: ReachabilityService,
     pub(super) hosting: Hosting,
     pub(super) placements: Placements,
     pub(super) keys: KeyJobs,
@@ -126,6 +129,7 @@ impl Services {
         let queries = QueriesService::new(config);
         let gauges = GaugesService::new(config);
         let collecting = CollectingService::new(config, seed);
+        let reachability = ReachabilityService::new(seed.rotate_left(7));
         Self {
             collecting,
             broadcast,
@@ -133,6 +137,7 @@ impl Services {
             topics,
             queries,
             gauges,
+            reachability,
             hosting,
             placements,
             keys,
@@ -141,7 +146,7 @@ impl Services {
         }
     }
 
-    pub(super) fn all(&self) -> [&dyn Service; 8] {
+    pub(super) fn all(&self) -> [&dyn Service; 9] {
         let Self {
             collecting,
             broadcast,
@@ -149,16 +154,17 @@ impl Services {
             topics,
             queries,
             gauges,
+            reachability,
             hosting,
             placements,
             keys: _,
             search: _,
             size: _,
         } = self;
-        [collecting, broadcast, map, topics, queries, gauges, hosting, placements]
+        [collecting, broadcast, map, topics, queries, gauges, reachability, hosting, placements]
     }
 
-    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 8] {
+    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 9] {
         let Self {
             collecting,
             broadcast,
@@ -166,13 +172,14 @@ impl Services {
             topics,
             queries,
             gauges,
+            reachability,
             hosting,
             placements,
             keys: _,
             search: _,
             size: _,
         } = self;
-        [collecting, broadcast, map, topics, queries, gauges, hosting, placements]
+        [collecting, broadcast, map, topics, queries, gauges, reachability, hosting, placements]
     }
 
     /// Returns the service protocols that can be recorded, each with an empty trace section that
@@ -224,6 +231,7 @@ impl Services {
             Frame::Topics(message) => self.topics.on_message(cx, from, message),
             Frame::Queries(message) => self.queries.on_message(cx, from, message),
             Frame::Gauges(message) => self.gauges.on_message(cx, from, message),
+            Frame::Reachability(message) => self.reachability.on_message(cx, from, message),
             Frame::Handover(name, message) => self.placements.on_message(cx, from, &name, message),
             Frame::Collecting(message) => self.collecting.on_message(cx, from, message),
             Frame::Negotiation(message) => self.hosting.on_negotiation(cx, from, message),

@@ -193,6 +193,13 @@ impl NodeView {
         self.get(id).is_some_and(Member::relays)
     }
 
+    /// The live members that answer this node's probes only through other members.
+    pub(super) fn indirect_members(&self) -> impl Iterator<Item = SocketPeer> {
+        let limit = self.config.membership().detours;
+        let listed = self.list().into_iter().flat_map(Membership::members);
+        listed.filter(move |it| it.state.is_live() && it.detours >= limit).map(|it| it.peer)
+    }
+
     /// Whether to handle requests from `peer`. Only members are served, which bounds the per-peer
     /// state. A peer that is not listed yet repeats its request.
     pub(super) fn serves(&self, peer: SocketPeer) -> bool {

@@ -18,7 +18,7 @@ use crate::protocols::lifecycle::Stage;
 use crate::protocols::negotiation::{self, ProtocolId};
 use crate::protocols::streams::{Head, MAX_HEADS};
 use crate::protocols::{
-    ages, collecting, gauges, handover, map, queries, reach, replacement, topics,
+    ages, collecting, gauges, handover, map, queries, reach, reachability, replacement, topics,
 };
 use crate::stacks::standard::Message;
 use crate::subject::Subject;
@@ -39,6 +39,7 @@ const NEGOTIATION: u8 = 9;
 const HOSTED: u8 = 10;
 const HANDOVER: u8 = 11;
 const COLLECTING: u8 = 12;
+const REACHABILITY: u8 = 13;
 
 /// The maximum size of a hosted protocol's message: 1 MiB of payload, plus 64 KiB for other fields.
 pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
@@ -63,6 +64,7 @@ pub(crate) enum Frame {
     /// members). It goes only to members that take part in that placement, or that can relay it.
     Handover(Subject, handover::Envelope<SocketPeer>),
     Collecting(collecting::Message<SocketPeer>),
+    Reachability(reachability::Message),
 }
 
 /// The kind of an incomplete frame, as its first bytes show. With a memory limit, the kind decides
@@ -184,6 +186,7 @@ impl Wire for Frame {
             Self::Queries(message) => tagged(QUERIES, message, frame),
             Self::Gauges(message) => tagged(GAUGES, message, frame),
             Self::Collecting(message) => tagged(COLLECTING, message, frame),
+            Self::Reachability(message) => tagged(REACHABILITY, message, frame),
             Self::Negotiation(message) => tagged(NEGOTIATION, message, frame),
             Self::Handover(placement, message) => {
                 tagged(HANDOVER, placement, frame);
@@ -205,6 +208,7 @@ impl Wire for Frame {
             () if frame.take_if(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
             () if frame.take_if(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
             () if frame.take_if(COLLECTING) => Wire::decode(frame).map(Self::Collecting),
+            () if frame.take_if(REACHABILITY) => Wire::decode(frame).map(Self::Reachability),
             () if frame.take_if(NEGOTIATION) => Wire::decode(frame).map(Self::Negotiation),
             () if frame.take_if(HOSTED) => {
                 Ok(Self::Hosted(Wire::decode(frame)?, frame.tail(MAX_HOSTED)?))

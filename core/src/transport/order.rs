@@ -17,6 +17,7 @@ pub(super) fn of(frame: &Frame, payload: usize) -> Order {
         Frame::Handover(_, envelope) => of_handover(&envelope.message),
         Frame::Gauges(_)
         | Frame::Negotiation(_)
+        | Frame::Reachability(_)
         | Frame::Extension(
             Extension::Receipt(Receipt::WritesAck(_)) | Extension::MapSkipped { .. },
         ) => Order::URGENT,

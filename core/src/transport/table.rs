@@ -100,7 +100,7 @@ pub(crate) struct Paths {
     /// When to look at a path again. This may be earlier than necessary.
     deadlines: BTreeSet<(Duration, SocketPeer)>,
     /// The maximum size of a packet with one chunk, in bytes.
-    limit: usize,
+    pub(crate) limit: usize,
     pub(super) max_datagram: usize,
     pub(super) discovers_mtu: bool,
     /// The MTU probes that the latest flush has found due.

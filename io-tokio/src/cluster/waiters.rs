@@ -21,6 +21,7 @@ use rumormill_core::unstable::queueing::{self, Ticket};
 use rumormill_core::{CallId, SocketPeer};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
+use super::reachability::Tests;
 use crate::latch::Latch;
 use crate::sent::Reporter;
 
@@ -58,6 +59,7 @@ pub(super) struct Waiters {
     /// by topic lets the node's task check each topic once, however many publishers wait.
     blocked: BTreeMap<String, Latch>,
     pub(super) collections: Calls<CollectionId, Stats>,
+    pub(super) reachability: Tests,
     /// The streams of notices, by protocol name and stream number.
     pub(super) notices: Streams<(Arc<str>, u64)>,
     pub(super) answers: Streams<(Arc<str>, CallId)>,
@@ -141,6 +143,7 @@ impl Waiters {
                 self.publications.complete(publication, outcome);
             }
             Event::Stats { id, stats, .. } => self.collections.complete(id, *stats),
+            Event::Reachability(result) => self.reachability.complete(*result),
             Event::SearchHit(id, hit) => {
                 // The application may have dropped the search.
                 self.searches.entry(id).and_modify(|search| drop(search.send(hit)));

@@ -487,4 +487,14 @@ impl Endpoint {
         let (services, cx) = &mut self.at(now);
         services.gauges.collect(cx, name, of, by, timeout)
     }
+
+    /// Lets the members probe each other directly. One [`Event::Reachability`] follows within 12 s, unless
+    /// the node stops first. If this node's previous test still runs, its result answers both calls.
+    ///
+    /// # Errors
+    /// If the node is a client, runs in an overlay, or is leaving.
+    pub fn test_reachability(&mut self, now: Duration) -> Result<(), ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.reachability.start(cx)
+    }
 }

@@ -158,6 +158,7 @@ fn size(event: &Event) -> usize {
             | Event::WriteOutcome { outcome, .. }
             | Event::PublicationOutcome { outcome, .. } => size_of_val(&outcome.reach().silent[..]),
             Event::Stats { stats, .. } => OVERHEAD * (stats.groups.len() + stats.silent.len()),
+            Event::Reachability(it) => OVERHEAD * (it.members.len().pow(2) + it.untested.len()),
             Event::SearchHit(_, hit) => hit.results.iter().map(|result| result.len()).sum(),
             _ => 0,
         }

@@ -356,6 +356,7 @@ impl Broadcast {
     fn end(&mut self, cx: &mut Cx<'_>, sequence: u64, outcome: Outcome<SocketPeer>) {
         let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
         let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
+        cx.metrics.on_outcome(&outcome, elapsed);
         cx.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
     }
 

@@ -72,7 +72,7 @@ pub enum ServiceError {
     )]
     Processed,
     /// The node runs in an [overlay](crate::cluster::Config::overlay), and so has no member list.
-    #[error("topics, queries and statistics need the member list, which an overlay does not have")]
+    #[error("this service needs the member list, which an overlay does not have")]
     Overlay,
     /// A client is on no member list, so the members would not answer it.
     #[error("a client has no topics, queries or statistics; use a member")]

@@ -394,6 +394,14 @@ impl MapService {
         self.step(cx, Event::Request(Request::Route(route)));
     }
 
+    /// The entries of the first copy are left out, since they can be of any age.
+    fn record_age(&self, cx: &mut Cx<'_>, entry: &Entry) {
+        if self.currency.machine().is_synchronized() {
+            let written = Duration::from_micros(entry.stamp());
+            cx.metrics.write_ages.record(cx.view.system_time.saturating_sub(written));
+        }
+    }
+
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let was_full = self.machine().is_full();
         let (sender, digest) = match event {
@@ -411,6 +419,7 @@ impl MapService {
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
                         self.leaving.writers.on_entry(cx.view, entry);
+                        self.record_age(cx, entry);
                     } else if let Some(own) = &new {
                         self.polling.on_write(cx.view, own.size());
                     }

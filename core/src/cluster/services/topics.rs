@@ -662,6 +662,7 @@ impl Service for TopicsService {
 
 fn report(cx: &mut Cx<'_>, (ticket, pending): (u64, Pending)) {
     let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
+    cx.metrics.on_outcome(&outcome, elapsed);
     cx.events.push(Event::PublicationOutcome {
         publication: PublicationId(ticket),
         outcome,

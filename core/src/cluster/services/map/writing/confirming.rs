@@ -177,6 +177,7 @@ impl Confirmations {
     fn report(&mut self, cx: &mut Cx<'_>, pending: Pending<Awaited>) {
         if let Some(write) = pending.data.id {
             let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
+            cx.metrics.on_outcome(&outcome, elapsed);
             cx.events.push(Event::WriteOutcome { write, outcome, elapsed, excluded });
         } else if pending.have() == 0 || !pending.is_met() && awaits_live_member(cx.view, &pending)
         {
