@@ -47,6 +47,8 @@ pub(crate) enum Command {
     #[cfg(unix)]
     Status(control::status::Arguments),
     #[cfg(unix)]
+    Reachability(control::reachability::Arguments),
+    #[cfg(unix)]
     Members(control::members::Arguments),
     #[cfg(unix)]
     Events(control::events::Arguments),
@@ -149,6 +151,8 @@ impl Command {
             Self::Subscribe(arguments) => control::subscribe::run(&arguments),
             #[cfg(unix)]
             Self::Query(arguments) => control::query::run(&arguments),
+            #[cfg(unix)]
+            Self::Reachability(arguments) => control::reachability::run(&arguments),
             #[cfg(unix)]
             Self::Stats(arguments) => control::stats::run(&arguments),
             #[cfg(unix)]

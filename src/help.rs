@@ -9,6 +9,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
         &[
             "run",
             "status",
+            "reachability",
             "members",
             "events",
             "send",

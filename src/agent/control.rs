@@ -354,6 +354,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Publish(request) => Answer::Published(service.publish(request).await?),
         Request::Stats(request) => Answer::Stats(service.stats(request).await?.into()),
+        Request::Reachability(_) => Answer::Reachability(service.reachability().await?.into()),
         Request::Owners(request) => Answer::Owners(service.owners(request)?),
         Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
         Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),

@@ -17,6 +17,7 @@ mod monitoring;
 mod problem;
 mod queries;
 mod query;
+mod reachability;
 mod response;
 mod routes;
 pub(super) mod server;

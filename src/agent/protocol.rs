@@ -27,6 +27,7 @@
 //! {"tags":{"set":{"a":"b"}}}  {"tags":{"a":"b"}}
 //! {"gauges":{"delete":["a"]}}   {"gauges":{}}
 //! {"owners":{"key":"a"}}      {"owners":{"placement":"b","shard":17,"owners":[…]}}
+//! {"reachability":{}}         {"reachability":{"healthy":true,"conclusion":[…],…}}
 //! anything else               {"error":"…"}
 //! ```
 //!
@@ -42,6 +43,7 @@ pub mod keys;
 pub mod map;
 pub mod placement;
 pub mod queries;
+pub mod reachability;
 mod remedy;
 pub mod request;
 pub mod selection;
@@ -58,6 +60,7 @@ use gauges::Stats;
 use keys::{Keys, Rotation};
 use map::{Lookup, Written};
 use placement::Owners;
+use reachability::Reachability;
 use status::Member;
 use topics::Published;
 
@@ -80,6 +83,7 @@ pub enum Answer<S> {
     Tags(BTreeMap<String, String>),
     Gauges(BTreeMap<String, f64>),
     Owners(Owners),
+    Reachability(Box<Reachability>),
     Error(String),
 }
 

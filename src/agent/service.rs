@@ -34,9 +34,12 @@ use super::protocol::Sent;
 use super::protocol::confirmation::{Confirmation, Proof};
 use super::protocol::freshness::Staleness;
 use super::protocol::placement::Placement;
+use super::protocol::reachability::Reachability;
 use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
-use crate::cluster::{self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage};
+use crate::cluster::{
+    self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage, ServiceError,
+};
 use replying::OpenQueries;
 use responding::Responders;
 use watch::Feeds;
@@ -121,14 +124,24 @@ impl Service {
         Ok(wanted.send(&self.cluster, message).await?.0)
     }
 
+    pub(super) async fn reachability(&self) -> Result<Reachability, ServiceError> {
+        Ok((&self.cluster.reachability().await?).into())
+    }
+
     pub(super) fn members(&self) -> Vec<Member> {
         let members = self.cluster.members();
         let links = self.cluster.links();
         let Metrics {
-            held_back_by, lagging_subscribers, skipped_subscribers, clock_offsets, ..
+            held_back_by,
+            lagging_subscribers,
+            skipped_subscribers,
+            clock_offsets,
+            indirect_members,
+            ..
         } = self.cluster.metrics();
         let clock_offsets = BTreeMap::from_iter(clock_offsets);
         let describe = |member: &cluster::Member| Member {
+            indirect: indirect_members.contains(&member.id()),
             holds_back: held_back_by.contains(&member.id()),
             lagging: lagging_subscribers.contains(&member.id()),
             skipped: skipped_subscribers.contains(&member.id()),
@@ -197,6 +210,10 @@ impl Service {
             stale: self.staleness(),
             map_stale: Staleness::of(cluster.map().freshness()),
             behind: metrics.paused,
+            loses_probes: metrics.loses_probes,
+            reachability_tested: cluster
+                .latest_reachability()
+                .map(|it| it.started.as_millis() as u64),
             members,
             absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),
             departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
@@ -236,6 +253,8 @@ impl Service {
                 dropped_frames: metrics.dropped_frames,
                 retransmissions: metrics.retransmissions,
                 congestion_events: metrics.congestion_events,
+                probes: metrics.unanswered_probes + metrics.probe_round_trips.count(),
+                unanswered_probes: metrics.unanswered_probes,
                 dropped_log_lines: DROPPED_LOG_LINES.load(Relaxed),
                 slow_clients: SLOW_CLIENTS.load(Relaxed),
                 refused_clients: REFUSED_CLIENTS.load(Relaxed),

@@ -10,6 +10,7 @@ pub(super) mod members;
 pub(super) mod owner;
 pub(super) mod publish;
 pub(super) mod query;
+pub(super) mod reachability;
 pub(super) mod send;
 pub(super) mod stats;
 pub(super) mod status;

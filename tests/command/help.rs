@@ -8,7 +8,7 @@ use crate::process::{Running, finish, piped};
 fn expected() -> Vec<(&'static str, &'static str)> {
     let mut groups = vec![(
         "Run and operate a cluster",
-        "run status members events send kv publish subscribe query stats owner tag gauge search keygen keys replay",
+        "run status reachability members events send kv publish subscribe query stats owner tag gauge search keygen keys replay",
     )];
     if cfg!(feature = "command") {
         groups.push(("Check protocols", "check exact explore"));

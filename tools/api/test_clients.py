@@ -86,6 +86,8 @@ class Clients(unittest.TestCase):
         self.assertEqual(call("list_tags")["role"], "web")
         self.assertEqual(call("list_members", tag=["role=web"])[0].name, "a")
         self.assertNotIn("role", call("delete_tag", "role"))
+        self.assertTrue(call("test_reachability").healthy)
+        self.assertEqual(call("get_reachability").members[0].name, "a")
         self.assertEqual(call("get_owners", "key").owners[0].name, "a")
 
     def use_map(self, call: PythonClient) -> None:

@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from typing import IO
@@ -21,6 +22,8 @@ PROGRAM = os.environ.get("RUMORMILL", str(Path(__file__).parents[2] / "target/de
 
 # Far longer than anything should take, in milliseconds.
 PATIENCE = 60_000
+
+TOKEN = "0123456789abcdef"
 
 
 class Node:
@@ -109,8 +112,29 @@ class PageTest(unittest.TestCase):
 
         others[1].kill()
         self.shows("#health", "1 member has failed")
+        self.shows("#advice", "members forget")
         self.shows("#members .failed", others[1].address)
+        self.page.clock.set_system_time(time.time() + 3600)
+        self.shows("#members .failed", " min")
+        self.shows("#health", "1 member has failed")
         self.assertEqual(self.errors, [])
+
+    def test_only_a_click_with_the_token_tests_the_links(self) -> None:
+        token = self.enterContext(tempfile.NamedTemporaryFile("w"))
+        token.write(TOKEN)
+        token.flush()
+        flags = ("--http", "127.0.0.1:0", "--http-token-file", token.name)
+        node = self.start("--join", self.first.address, *flags)
+        self.page.goto(node.site)
+        self.shows("#health", "All 2 members are alive")
+        self.page.click("#test")
+        self.shows("#refusal", "Enter the token")
+        self.shows("#tested-at", "not tested yet")
+
+        self.page.fill("#token", TOKEN)
+        self.page.click("#test")
+        self.shows("#conclusion", "all 2 members reach each other")
+        expect(self.page.locator("#matrix .good")).to_have_count(2)
 
         self.first.kill()
         self.shows("#health", "The node does not answer")

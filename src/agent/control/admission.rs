@@ -21,7 +21,7 @@ pub(super) fn kind(request: &Request, bytes: usize) -> Kind {
         Publish(it) => (Class::Publication, it.topic.as_str(), None),
         Query(it) => (Class::Query, it.name.as_str(), Some(&it.to)),
         Stats(it) => (Class::Query, it.name.as_str(), Some(&it.of)),
-        Keys(_) | Rotate(_) => (Class::Query, "", None),
+        Keys(_) | Rotate(_) | Reachability(_) => (Class::Query, "", None),
         Put(_) | Delete(_) | DeletePrefix(_) | Import(_) => (Class::Write, "", None),
         Tags(_) | Gauges(_) | Forget(_) | ForgetFailed(_) => (Class::Write, "", None),
     };

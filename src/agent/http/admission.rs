@@ -4,6 +4,7 @@
 //! one kind cannot starve other kinds. The `Kind` of a request selects its pool; see
 //! `service/slots.rs`.
 
+use hyper::Method;
 use hyper::http::request::Parts;
 
 use super::guard::Access;
@@ -25,7 +26,8 @@ pub(super) fn kind(route: Route, name: &str, head: &Parts, length: Option<u64>) 
         Updates | Events | Watch | Subscribe | Respond => return Kind::Stream,
         Messages => (Class::Broadcast, ""),
         Publish => (Class::Publication, name),
-        Query | Stats => (Class::Query, name),
+        Reachability if head.method != Method::POST => return Kind::Immediate,
+        Query | Stats | Reachability => (Class::Query, name),
         Reply => (Class::Reply, ""),
         _ if route.access(&head.method) == Access::Change => (Class::Write, ""),
         _ => (Class::Read, ""),

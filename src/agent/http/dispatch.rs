@@ -105,8 +105,9 @@ async fn dispatch(
     if route.access(&head.method) == Access::Change {
         let exists = || route == Route::Key && service.cluster.map().item(&name).is_some();
         conditions::check_change(&head.headers, exists)?;
-        // `/query` is exempt: it usually has no body, and a proxy then omits `Content-Length`.
-        if route != Route::Query && matches!(head.method, Method::POST | Method::PUT) {
+        // These routes usually have no body, and a proxy then omits `Content-Length`.
+        let needs_body = !matches!(route, Route::Query | Route::Reachability);
+        if needs_body && matches!(head.method, Method::POST | Method::PUT) {
             conditions::check_length(head)?;
         }
     }
@@ -146,6 +147,8 @@ async fn dispatch(
         Route::Respond => exchange()?.respond(name, client.presence()),
         Route::Reply => exchange()?.reply(&name, body).await,
         Route::Stats => exchange()?.stats(name).await,
+        Route::Reachability if head.method == Method::POST => exchange()?.test_reachability().await,
+        Route::Reachability => exchange()?.latest_reachability(),
         Route::Tags => exchange()?.tags(Edit::default()),
         Route::Tag => exchange()?.tag(name, (head.method == Method::PUT).then_some(body)).await,
         Route::Gauges => exchange()?.gauges(Edit::default()),
@@ -208,7 +211,7 @@ fn description() -> Response {
 }
 
 fn metrics(service: &Service) -> Response {
-    content(metrics::METRICS_CONTENT_TYPE, metrics::of(&service.status()))
+    content(metrics::METRICS_CONTENT_TYPE, metrics::of(service))
 }
 
 fn refused(refusal: Refusal, access: Access) -> Response {

@@ -12,7 +12,7 @@ use crate::agent::protocol::status::{
 use crate::agent::protocol::text::escape;
 use crate::agent::service::Service;
 use crate::cluster::map::MapStatus;
-use crate::cluster::{Cluster, Connections};
+use crate::cluster::{Cluster, Connections, Histogram, Metrics};
 use crate::driver::Counters;
 
 /// The `Content-Type` of the text that [`render_metrics`] returns.
@@ -34,15 +34,16 @@ pub const METRICS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8
 #[must_use]
 #[doc(alias = "prometheus")]
 pub fn render_metrics(cluster: &Cluster) -> String {
-    of(&Service::new(cluster).status())
+    of(&Service::new(cluster))
 }
 
 /// The text of the response, to which metric families are appended.
 #[derive(Default)]
 struct Text(String);
 
-/// Renders a node's status as Prometheus metrics.
-pub(super) fn of(status: &Status) -> String {
+/// Renders a node's status and its histograms as Prometheus metrics.
+pub(super) fn of(service: &Service) -> String {
+    let status = &service.status();
     let mut text = Text::default();
     let Status { totals, counters, .. } = status;
     let Counters { incoming, outgoing, work } = counters;
@@ -177,6 +178,8 @@ pub(super) fn of(status: &Status) -> String {
     let refused = status.refused.iter().map(|(reason, &count)| (reason.clone(), count)).collect();
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     status.connections.inspect(|it| connections(&mut text, it));
+    probes(&mut text, status);
+    delays(&mut text, &service.cluster.metrics());
     map(&mut text, &status.map);
     certificates(&mut text, status);
     services(&mut text, &status.services);
@@ -187,6 +190,31 @@ pub(super) fn of(status: &Status) -> String {
         text.sample("rumormill_gauge", &[("name", name)], value);
     }
     text.0
+}
+
+fn probes(text: &mut Text, status: &Status) {
+    let indirect = status.members.iter().filter(|member| member.indirect).count();
+    let help = "Live members that this node reaches only through other members.";
+    text.gauge("rumormill_indirect_members", help, indirect as u64);
+    let help = "Whether this node has lost many of its recent probes.";
+    text.gauge("rumormill_loses_probes", help, status.loses_probes.into());
+    text.counter("probes", "Probes of the failure detector.", status.totals.probes);
+    let help = "Probes that their target did not answer directly.";
+    text.counter("unanswered_probes", help, status.totals.unanswered_probes);
+}
+
+fn delays(text: &mut Text, metrics: &Metrics) {
+    text.histogram("probe_round_trip", "Round trips of direct probes.", &metrics.probe_round_trips);
+    text.histogram(
+        "confirmation",
+        "Times until a successful confirmation.",
+        &metrics.confirmation_times,
+    );
+    text.histogram(
+        "map_write_age",
+        "Ages of other nodes' writes when they arrive.",
+        &metrics.write_ages,
+    );
 }
 
 fn services(text: &mut Text, counts: &Services) {
@@ -396,6 +424,18 @@ impl Text {
         let name = format!("rumormill_{what}_total");
         self.head(&name, "counter", help);
         self.sample(&name, &[], value);
+    }
+
+    fn histogram(&mut self, what: &str, help: &str, histogram: &Histogram) {
+        let name = format!("rumormill_{what}_seconds");
+        self.head(&name, "histogram", help);
+        let buckets =
+            histogram.buckets().map(|(bound, count)| (bound.as_secs_f64().to_string(), count));
+        for (bound, count) in buckets.chain([("+Inf".into(), histogram.count())]) {
+            self.sample(&format!("{name}_bucket"), &[("le", &bound)], count);
+        }
+        self.sample(&format!("{name}_sum"), &[], histogram.sum().as_secs_f64());
+        self.sample(&format!("{name}_count"), &[], histogram.count());
     }
 
     /// Writes a metric family with one sample for each entry of `all`. The label is called `kind`,

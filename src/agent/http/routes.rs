@@ -33,6 +33,7 @@ pub(super) const ROUTES: &[(&str, Route)] = &[
     ("respond/", Route::Respond),
     ("reply/", Route::Reply),
     ("stats/", Route::Stats),
+    ("reachability", Route::Reachability),
     ("tags", Route::Tags),
     ("tags/", Route::Tag),
     ("gauges", Route::Gauges),
@@ -63,6 +64,7 @@ pub(super) enum Route {
     Respond,
     Reply,
     Stats,
+    Reachability,
     Tags,
     Tag,
     Gauges,
@@ -83,6 +85,7 @@ impl Route {
             Self::Key => "GET, HEAD, PUT, DELETE",
             Self::List => "GET, HEAD, DELETE",
             Self::Tag | Self::Gauge => "PUT, DELETE",
+            Self::Reachability => "GET, HEAD, POST",
             Self::Respond => "GET",
             _ => READ,
         }
@@ -92,7 +95,9 @@ impl Route {
         match self {
             Self::Live | Self::Ready => Access::Probe,
             Self::Page => Access::Page,
-            Self::Key if matches!(*method, Method::GET | Method::HEAD) => Access::Read,
+            Self::Key | Self::Reachability if matches!(*method, Method::GET | Method::HEAD) => {
+                Access::Read
+            }
             Self::List if method != Method::DELETE => Access::Read,
             _ if self.methods() == READ => Access::Read,
             _ => Access::Change,

@@ -52,6 +52,7 @@ pub enum Request {
     Tags(Edit<String>),
     Gauges(Edit<f64>),
     Owners(Locate),
+    Reachability(Nothing),
 }
 
 /// Deletes and then sets tags or gauges of the node. The response lists all of the node's tags or

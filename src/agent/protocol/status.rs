@@ -64,6 +64,11 @@ pub struct Status {
 
     /// Whether the node applies backpressure because its events are read too slowly.
     pub behind: bool,
+    /// Whether the node has lost many of its recent probes, which points to its own host or network.
+    pub loses_probes: bool,
+    /// When this node's latest test of reachability began.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reachability_tested: Option<u64>,
     /// The members that the node knows, itself included.
     pub members: Vec<Member>,
     /// Members that are missing from `members`, but still count towards the cluster's size. For
@@ -178,6 +183,9 @@ pub struct Member {
     /// The smoothed round-trip time, once it is measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rtt_ms: Option<f64>,
+    /// Whether the member answers this node's probes only through other members.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub indirect: bool,
     /// Whether the member is slowing this node down: broadcasts or publications have been waiting
     /// for it for some seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -241,6 +249,7 @@ impl Member {
             changed: member.changed().as_millis() as u64,
             links: links.unwrap_or_default(),
             rtt_ms: None,
+            indirect: false,
             holds_back: false,
             lagging: false,
             skipped: false,
@@ -451,6 +460,12 @@ pub struct Totals {
     /// How often a path has reduced its congestion window.
     #[serde(default)]
     pub congestion_events: u64,
+    /// Probes of the failure detector.
+    #[serde(default)]
+    pub probes: u64,
+    /// Probes that their target has not answered directly.
+    #[serde(default)]
+    pub unanswered_probes: u64,
     /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,
     /// Control socket and HTTP clients that were disconnected as too slow.

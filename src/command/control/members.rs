@@ -181,7 +181,9 @@ fn line(member: &Member, mut line: String, own: &str, capabilities: &BTreeSet<St
     if !lacking.is_empty() {
         line += &format!("  (earlier release; lacks {})", lacking.join(", "));
     }
-    if let Some(rtt) = member.rtt_ms {
+    if member.indirect {
+        line += "  (reachable only through other members)";
+    } else if let Some(rtt) = member.rtt_ms {
         line += &format!("  rtt {rtt:.2} ms");
     }
     if address(member) == own {
@@ -225,6 +227,7 @@ mod tests {
             changed: u64::MAX,
             links: Default::default(),
             rtt_ms: Some(0.25),
+            indirect: false,
             holds_back: false,
             lagging: false,
             skipped: false,

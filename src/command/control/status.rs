@@ -60,6 +60,8 @@ struct Shown {
     reason: Option<String>,
     cut_off: Option<String>,
     stale: Option<Staleness>,
+    #[serde(default)]
+    loses_probes: bool,
     members: Vec<Member>,
     #[serde(default)]
     absent: Vec<Member>,
@@ -136,6 +138,9 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say(format_args!("warning: the node may be cut off: {cause}"));
         } else if let Some(stale) = &shown.stale {
             output.say(format_args!("warning: answers may be stale: {}", stale.reason));
+        }
+        if shown.loses_probes {
+            output.say("warning: this node loses many of its probes; check its host and network, or run `rumormill reachability`");
         }
         if shown.accepts_plaintext {
             let next = if shown.encrypted == Some(true) { "require" } else { "prefer" };
@@ -270,11 +275,17 @@ fn troubles(members: &[Member]) -> impl Iterator<Item = String> {
         // `duration` rounds down.
         Some(format!("{} is {} {side}", name(member), duration(offset.unsigned_abs() + 500)))
     };
+    let indirect = Vec::from_iter(members.iter().filter(|it| it.indirect).map(name));
     let slow = Vec::from_iter(members.iter().filter(|it| it.holds_back).map(name));
     let lagging = Vec::from_iter(members.iter().filter(|it| it.lagging).map(name));
     let skipped = Vec::from_iter(members.iter().filter(|it| it.skipped).map(name));
     let clocks = Vec::from_iter(members.iter().filter_map(clock));
     let lines = [
+        (
+            "reachable only through other members",
+            indirect,
+            "check firewalls and routes, or run `rumormill reachability`",
+        ),
         ("held back by", slow, "messages of this node wait for a slow reader or link"),
         ("lagging subscribers", lagging, "publications of this node reach them late"),
         (

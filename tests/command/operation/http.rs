@@ -236,7 +236,11 @@ fn families(text: &str) -> BTreeMap<String, (String, BTreeMap<String, f64>)> {
         while let Some(line) = lines.next_if(|line| !line.starts_with('#')) {
             let (sample, value) = line.rsplit_once(' ').expect("a value");
             let labels = sample.strip_prefix(name).expect("a sample of this family");
-            assert!(labels.is_empty() || labels.starts_with('{') && labels.ends_with("\"}"));
+            let is_histogram = kind == Some("histogram");
+            let suffixes = if is_histogram { &["_bucket", "_sum", "_count"][..] } else { &[""] };
+            let rest =
+                suffixes.iter().find_map(|it| labels.strip_prefix(it)).expect("a known suffix");
+            assert!(rest.is_empty() || rest.starts_with('{') && rest.ends_with("\"}"));
             let value = value.parse().expect("a number");
             assert_eq!(samples.insert(labels.into(), value), None, "{line} comes twice");
         }
@@ -260,6 +264,8 @@ fn metrics_follow_the_rules_of_prometheus_and_stand_in_the_manual() {
     }
     let samples = |name: &str| &families[name].1;
     assert_eq!(samples("rumormill_members")["{state=\"alive\"}"], 1.0);
+    let confirmations = samples("rumormill_confirmation_seconds");
+    assert_eq!(confirmations["_bucket{le=\"+Inf\"}"], confirmations["_count"]);
     assert!(samples("rumormill_start_time_seconds")[""] > 1.7e9);
     let about = samples("rumormill_info").keys().next().expect("a sample");
     assert!(about.contains(r#"cluster="a \"quoted\\ name""#), "{about}");

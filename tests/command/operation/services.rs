@@ -4,6 +4,7 @@ mod gauges;
 mod handlers;
 mod process;
 mod queries;
+mod reachability;
 mod topics;
 
 use std::fs;
@@ -106,6 +107,7 @@ fn an_overlay_has_gauges_and_refuses_the_rest_with_the_cause() {
     {
         node.refuses(line, "member list, which an overlay does not have");
     }
+    node.refuses("reachability", "member list, which an overlay does not have");
     node.output("gauge set a 1", 0);
     assert_eq!(node.output("gauge", 0), "a\t1\n");
 }
