@@ -65,7 +65,9 @@ fn blocks(members: &[Member], links: &[Vec<Option<Link>>]) -> Vec<Block> {
         for (to, receivers) in &parties {
             let edges = senders.iter().flat_map(|a| receivers.iter().map(|b| (*a, *b)));
             let edges = Vec::from_iter(edges.filter(|&(a, b)| links[a][b].is_some()));
-            if !edges.is_empty() && known.insert(edges.clone()) {
+            // The two directions between two members are better named by those members.
+            let is_pair = matches!(edges[..], [(a, b), opposite] if opposite == (b, a));
+            if !edges.is_empty() && !is_pair && known.insert(edges.clone()) {
                 blocks.push(Block { from: from.clone(), to: to.clone(), edges });
             }
         }
