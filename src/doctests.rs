@@ -12,6 +12,7 @@ pages! {
     Paper: "docs/paper.md",
     Library: "docs/library.md",
     Embedding: "docs/embedding.md",
+    Sockets: "docs/sockets.md",
     Map: "docs/map.md",
     Linger: "docs/linger.md",
     Topics: "docs/topics.md",

@@ -62,6 +62,7 @@ use rumormill_core::SocketPeer;
 
 pub use crate::net::addresses::AddressError;
 pub use crate::net::advertise::AdvertiseError;
+pub use crate::net::custom::DatagramSocket;
 pub use crate::net::memory::MemoryNetwork;
 pub use crate::net::seed::{InvalidSeed, Seed};
 pub use builder::{ClusterBuilder, JoinError};
@@ -69,7 +70,7 @@ pub use events::Events;
 pub use keys::RotateKey;
 pub use rumormill_core::cluster::*;
 pub use search::Search;
-pub use sending::ConfirmedSend;
+pub use sending::{ConfirmedSend, Unsent};
 use shared::Shared;
 pub use transport::Transport;
 
@@ -161,6 +162,8 @@ impl Cluster {
     /// The member list, including this node and members that have recently failed or left; see
     /// [`Member::is_live`]. In overlay mode, a node knows only some of the members, and this
     /// returns that partial view.
+    ///
+    /// For some seconds after a partition, a live member may lack its name and tags; see [`Member::is_described`].
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         self.shared.lock().endpoint.members()

@@ -4,6 +4,7 @@ pub(crate) mod addresses;
 pub(crate) mod advertise;
 mod batch;
 pub(crate) mod bind;
+pub(crate) mod custom;
 pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod seed;

@@ -482,6 +482,9 @@ pub enum Warning {
         /// What prevents the join.
         reason: super::NotReady,
     },
+    /// The socket that the application has supplied has returned this error. At most once a minute.
+    #[error("the supplied socket has failed: {0}; the node keeps trying it")]
+    SocketFailed(String),
 }
 
 /// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or

@@ -78,6 +78,15 @@ impl Member {
         self.profile.name()
     }
 
+    /// Whether this node knows the member's name and tags.
+    ///
+    /// A live member can be listed without them for some seconds, for example after a partition. Its name and
+    /// tags are then empty, and [`Event::Updated`](super::Event::Updated) follows once they arrive.
+    #[must_use]
+    pub fn is_described(&self) -> bool {
+        self.profile_limit > 0
+    }
+
     /// The value of the member's tag `key`.
     #[must_use]
     pub fn tag(&self, key: &str) -> Option<&str> {

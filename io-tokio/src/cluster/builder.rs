@@ -28,6 +28,7 @@ use crate::catalogue::{Catalogue, Memory};
 use crate::net::addresses::{check_advertised, check_advertised_ip};
 use crate::net::advertise::{Advertise, routes};
 use crate::net::bind::bind_error;
+use crate::net::custom::{DatagramSocket, Supplied};
 use crate::net::network::{Network, Socket};
 use crate::net::tcp::{Security, Tcp};
 use crate::net::udp::Udp;
@@ -51,10 +52,11 @@ const FAMILY_DELAY: Duration = Duration::from_secs(1);
 #[must_use]
 pub struct ClusterBuilder {
     config: Config,
-    /// `name`, `zone` and `max_datagram` override `config`, in whichever order they are set.
+    /// `name`, `zone`, `max_datagram` and `skips_lagging` override `config`, in whichever order they are set.
     name: Option<String>,
     zone: Option<String>,
     max_datagram: Option<usize>,
+    skips_lagging: bool,
     tags: Vec<(String, String)>,
     bind: Option<String>,
     advertise: Option<String>,
@@ -70,6 +72,7 @@ pub struct ClusterBuilder {
     wants_thread: bool,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
+    socket: Option<Supplied>,
     transport: Transport,
     security: Security,
     endpoint: EndpointBuilder,
@@ -129,6 +132,11 @@ pub enum JoinError {
     /// The [dedicated thread](ClusterBuilder::dedicated_thread) or its runtime cannot be created.
     #[error("cannot start the thread of the node; check the limits on threads and open files")]
     Thread(#[source] io::Error),
+    /// The node has both a [supplied socket](ClusterBuilder::socket), and TCP or TLS.
+    #[error(
+        "a supplied socket cannot use TCP or TLS; remove one of the two, and encrypt with a shared key"
+    )]
+    SocketWithTcp,
 }
 
 impl Default for ClusterBuilder {
@@ -138,6 +146,7 @@ impl Default for ClusterBuilder {
             name: None,
             zone: None,
             max_datagram: None,
+            skips_lagging: false,
             tags: Vec::new(),
             bind: None,
             advertise: None,
@@ -151,6 +160,7 @@ impl Default for ClusterBuilder {
             wants_thread: false,
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
+            socket: None,
             transport: Transport::default(),
             security: Security::default(),
             endpoint: EndpointBuilder::default().guard_protocols(catch_panic),
@@ -185,7 +195,18 @@ impl ClusterBuilder {
     /// By default, the node picks a free port on the local address that has a route to the seeds.
     /// Without seeds, it uses `127.0.0.1`.
     pub fn bind(self, address: impl ToString) -> Self {
-        Self { bind: Some(address.to_string()), ..self }
+        if self.socket.is_some() { self } else { Self { bind: Some(address.to_string()), ..self } }
+    }
+
+    /// Runs the node on a socket of the application, whose address replaces that of [`bind`](Self::bind).
+    /// Encryption and all services work on it, but MTU discovery is off. An [in-memory network](Self::network)
+    /// takes precedence.
+    ///
+    /// The clones of this builder share the socket, and only one of their nodes can run at a time. The socket is
+    /// dropped once that node has stopped and all these builders are gone.
+    pub fn socket(self, socket: impl DatagramSocket) -> Self {
+        let socket = Supplied::new(socket);
+        Self { bind: Some(socket.address().to_string()), socket: Some(socket), ..self }
     }
 
     /// Sets the address at which other nodes reach this one: an IP address with or without a port, an interface such as
@@ -217,6 +238,11 @@ impl ClusterBuilder {
     /// `memory_limit`.
     pub fn max_datagram(self, bytes: usize) -> Self {
         Self { max_datagram: Some(bytes), ..self }
+    }
+
+    /// Sets [`Config::skip_lagging`], so that this node's broadcasts do not wait for a slow minority.
+    pub fn skip_lagging(self) -> Self {
+        Self { skips_lagging: true, ..self }
     }
 
     /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds bootstraps a new
@@ -383,6 +409,9 @@ impl ClusterBuilder {
     /// socket, so starting can still fail.
     pub fn validate(&self) -> Result<(), JoinError> {
         self.effective_config().validate().map_err(StartError::from)?;
+        if self.socket.is_some() && self.transport == Transport::Tcp {
+            return Err(JoinError::SocketWithTcp);
+        }
         self.parsed_seeds()?;
         self.parsed_advertise()?;
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
@@ -559,8 +588,9 @@ impl ClusterBuilder {
         bind: SocketAddr,
         advertise: impl FnOnce(u16) -> SocketAddr,
     ) -> io::Result<Socket> {
-        match (&self.network, self.transport) {
-            (Network::System, Transport::Tcp) => {
+        match (&self.network, self.transport, &self.socket) {
+            (Network::System, _, Some(socket)) => socket.lend().map(Box::new).map(Socket::Custom),
+            (Network::System, Transport::Tcp, None) => {
                 let tcp = Tcp::bind(bind, advertise, &self.config, self.security.clone())?;
                 Ok(Socket::Tcp(Box::new(tcp)))
             }
@@ -623,6 +653,7 @@ impl ClusterBuilder {
         let mut config = self.config.clone();
         config.name = self.name.clone().unwrap_or(config.name);
         config.zone = self.zone.clone().unwrap_or(config.zone);
+        config.skip_lagging |= self.skips_lagging;
         config.tags.extend(self.tags.iter().cloned());
         if self.security.is_encrypted() && config.forward_secrecy == ForwardSecrecy::Require {
             // TLS always has forward secrecy, so the sessions inside it need no key exchange.
@@ -637,7 +668,7 @@ impl ClusterBuilder {
         config.mtu_discovery = match (&self.network, self.transport) {
             // A simulated run must not depend on the system that it runs on.
             (Network::Memory(_), _) => config.mtu_discovery,
-            (_, Transport::Udp) if Udp::SUPPORTS_MTU_DISCOVERY => {
+            (_, Transport::Udp) if Udp::SUPPORTS_MTU_DISCOVERY && self.socket.is_none() => {
                 config.mtu_discovery.or(Some(true))
             }
             _ => None,

@@ -29,6 +29,17 @@ pub struct ConfirmedSend {
     requirement: Requirement,
 }
 
+/// A message that [`Cluster::try_broadcast`] has not sent, and why.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[error("{reason}")]
+#[non_exhaustive]
+pub struct Unsent {
+    /// The message.
+    pub payload: Bytes,
+    /// [`SendError::Blocked`] if the node has no room at the moment.
+    pub reason: SendError,
+}
+
 impl Cluster {
     /// Sends a message to all members, and returns its sequence number. Waits if this node sends
     /// faster than the cluster can receive. A node without peers keeps the message until a peer
@@ -42,6 +53,23 @@ impl Cluster {
         let payload = payload.into();
         let sending = self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone()));
         sending.await.inspect(|_| self.shared.cork.count_message())
+    }
+
+    /// Like [`broadcast`](Self::broadcast), but never waits.
+    ///
+    /// # Errors
+    /// Returns the message wherever `broadcast` would wait or fail. The message does not overtake the calls of
+    /// `broadcast` that are waiting.
+    pub fn try_broadcast(&self, payload: impl Into<Bytes>) -> Result<u64, Unsent> {
+        let payload = payload.into();
+        let sent = match self.shared.turn.try_lock() {
+            Ok(_turn) => {
+                self.shared.update(|state, now| state.endpoint.broadcast(now, payload.clone()))
+            }
+            Err(_) => Err(SendError::Blocked),
+        };
+        sent.inspect(|_| self.shared.cork.count_message())
+            .map_err(|reason| Unsent { payload, reason })
     }
 
     /// Broadcasts a message with delivery confirmation. By default, [all](Recipients::all) members must acknowledge it

@@ -211,7 +211,8 @@ impl Task {
             while let Some(messages) = endpoint.poll_messages() {
                 subscribers.publish_messages(messages);
             }
-            let Some(event) = endpoint.poll_event() else { break };
+            let warning = || self.socket.poll_warning().map(Event::Warning);
+            let Some(event) = endpoint.poll_event().or_else(warning) else { break };
             let Some(event) = waiters.dispatch(event) else { continue };
             match event {
                 Event::SearchRequest { .. } => self.deferred.push(event),

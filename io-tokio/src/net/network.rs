@@ -7,10 +7,12 @@ use std::time::{Duration, SystemTime};
 use std::{io, thread};
 
 use rumormill_core::Epoch;
+use rumormill_core::cluster::Warning;
 use rumormill_core::driver::{SendFailure, Transmit};
 use tokio::sync::oneshot;
 
 use super::batch::Batch;
+use super::custom::Custom;
 use super::memory::{MemoryNetwork, MemorySocket, Process};
 use crate::log::warn_of_missing_key;
 use crate::net::tcp::{Monitor, Security, Tcp};
@@ -35,6 +37,7 @@ pub(crate) enum Socket {
     Udp(Box<Udp>),
     Tcp(Box<Tcp>),
     Memory(MemorySocket),
+    Custom(Box<Custom>),
 }
 
 impl Network {
@@ -127,6 +130,7 @@ impl Socket {
             Self::Udp(udp) => udp.address(),
             Self::Tcp(tcp) => tcp.address(),
             Self::Memory(socket) => socket.address(),
+            Self::Custom(socket) => socket.address(),
         }
     }
 
@@ -139,6 +143,7 @@ impl Socket {
                 udp.warn_of_limits();
             }
             Self::Tcp(tcp) if !tcp.security().is_encrypted() => {}
+            Self::Custom(_) => {}
             _ => return,
         }
         if !has_key {
@@ -163,6 +168,7 @@ impl Socket {
             Self::Udp(udp) => udp.readable().await,
             Self::Tcp(tcp) => tcp.readable().await,
             Self::Memory(socket) => socket.readable().await,
+            Self::Custom(socket) => socket.readable().await,
         }
     }
 
@@ -171,7 +177,7 @@ impl Socket {
         match self {
             Self::Udp(udp) => udp.has_buffered(),
             Self::Tcp(tcp) => tcp.has_buffered(),
-            Self::Memory(_) => false,
+            Self::Memory(_) | Self::Custom(_) => false,
         }
     }
 
@@ -180,13 +186,14 @@ impl Socket {
             Self::Udp(udp) => udp.try_receive_batch(),
             Self::Tcp(tcp) => tcp.try_receive().map(Batch::single),
             Self::Memory(socket) => socket.try_receive().map(Batch::single),
+            Self::Custom(socket) => socket.try_receive().map(Batch::single),
         }
     }
 
     pub(crate) fn max_datagrams(&self) -> usize {
         match self {
             Self::Udp(udp) => udp.max_datagrams(),
-            Self::Tcp(_) | Self::Memory(_) => 1,
+            Self::Tcp(_) | Self::Memory(_) | Self::Custom(_) => 1,
         }
     }
 
@@ -194,9 +201,14 @@ impl Socket {
         match self {
             Self::Udp(udp) => return udp.try_send(transmit),
             Self::Tcp(tcp) => return tcp.try_send(transmit),
+            Self::Custom(socket) => return socket.try_send(transmit),
             Self::Memory(socket) => socket.send(transmit.destination, transmit.contents),
         }
         Ok(())
+    }
+
+    pub(crate) fn poll_warning(&mut self) -> Option<Warning> {
+        if let Self::Custom(socket) = self { socket.poll_warning() } else { None }
     }
 
     /// Sends what is still queued.

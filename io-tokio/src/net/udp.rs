@@ -222,7 +222,7 @@ impl Udp {
     }
 }
 
-fn failure(error: &io::Error) -> SendFailure {
+pub(super) fn failure(error: &io::Error) -> SendFailure {
     use io::ErrorKind::{HostUnreachable, NetworkUnreachable, WouldBlock};
     match error.kind() {
         WouldBlock => SendFailure::BUFFER_FULL,

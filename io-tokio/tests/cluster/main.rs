@@ -28,6 +28,7 @@ mod recovery;
 mod retention;
 mod sending;
 mod services;
+mod sockets;
 mod storage;
 mod support;
 mod tcp;

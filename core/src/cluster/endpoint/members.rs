@@ -29,6 +29,8 @@ use crate::protocols::lifecycle;
 impl Endpoint {
     /// The member list. It includes this node, and members that have recently failed or left; see
     /// [`Member::is_live`]. In an overlay, this returns the partial view.
+    ///
+    /// For some seconds after a partition, a live member may lack its name and tags; see [`Member::is_described`].
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         let mut members = self.view.members();

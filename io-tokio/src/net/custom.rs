@@ -1,0 +1,202 @@
+//! A socket that the application supplies.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use rumormill_core::cluster::Warning;
+use rumormill_core::driver::{MAX_DATAGRAM, SendFailure, Transmit};
+use tokio::time::{Instant, sleep_until};
+
+use super::udp::failure;
+use crate::system::lock;
+
+/// After this many wake-ups in a row without a datagram, the node rests before each further attempt.
+const FRUITLESS: u32 = 16;
+
+const REST: Duration = Duration::from_millis(20);
+
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Carries the datagrams of a node, in place of its own UDP socket; see
+/// [`ClusterBuilder::socket`](crate::cluster::ClusterBuilder::socket).
+///
+/// A datagram may be lost, duplicated or reordered, but must arrive whole. It has at most
+/// [`max_datagram`](crate::cluster::Config::max_datagram) bytes. No method may block.
+///
+/// The node survives any error of its socket. It counts the error in its metrics, and reports
+/// [`Warning::SocketFailed`] once a minute. It keeps trying the socket, at most 50 times a second. So a closed
+/// socket is like a partition: the node stops being ready, and rejoins if the socket recovers.
+pub trait DatagramSocket: Send + 'static {
+    /// The address at which the socket receives. Other nodes send to it, unless the node
+    /// [advertises](crate::cluster::ClusterBuilder::advertise) another.
+    fn local_address(&self) -> SocketAddr;
+
+    /// Waits until [`try_receive`](Self::try_receive) may have a datagram. It may also end without one.
+    ///
+    /// The node often drops this future before it completes, and that must lose no datagram.
+    fn readable(&mut self) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Copies the next datagram into `buffer`, and returns its length and its source. The node sends its
+    /// replies to that source.
+    ///
+    /// # Errors
+    /// [`WouldBlock`](ErrorKind::WouldBlock) if no datagram is waiting.
+    fn try_receive(&mut self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)>;
+
+    /// Sends a datagram, or queues it.
+    ///
+    /// # Errors
+    /// [`WouldBlock`](ErrorKind::WouldBlock) if the socket has no room. The node then counts the datagram as lost,
+    /// without a warning, and its congestion control slows down.
+    fn try_send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()>;
+}
+
+/// [`DatagramSocket`] as a trait object.
+trait AnySocket: Send {
+    fn readable(&mut self) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>>;
+    fn try_receive(&mut self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)>;
+    fn try_send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()>;
+}
+
+impl<S: DatagramSocket> AnySocket for S {
+    fn readable(&mut self) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>> {
+        Box::pin(DatagramSocket::readable(self))
+    }
+
+    fn try_receive(&mut self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
+        DatagramSocket::try_receive(self, buffer)
+    }
+
+    fn try_send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
+        DatagramSocket::try_send(self, datagram, to)
+    }
+}
+
+type Slot = Mutex<Option<Box<dyn AnySocket>>>;
+
+/// A builder's socket. The clones of the builder share it, and lend it to one node at a time.
+#[derive(Clone)]
+pub(crate) struct Supplied {
+    address: SocketAddr,
+    slot: Arc<Slot>,
+}
+
+/// The socket while a node uses it.
+pub(crate) struct Custom {
+    address: SocketAddr,
+    /// `None` only while this is dropped.
+    socket: Option<Box<dyn AnySocket>>,
+    lender: Weak<Slot>,
+    buffer: Box<[u8]>,
+    /// The wake-ups since the latest datagram.
+    fruitless: u32,
+    rests_until: Instant,
+    warning: Option<Warning>,
+    warned_at: Option<Instant>,
+    /// An error of `readable`, which `try_receive` passes on so that it is counted.
+    error: Option<io::Error>,
+    has_failed: bool,
+}
+
+impl Supplied {
+    pub(crate) fn new(socket: impl DatagramSocket) -> Self {
+        Self { address: socket.local_address(), slot: Arc::new(Mutex::new(Some(Box::new(socket)))) }
+    }
+
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub(crate) fn lend(&self) -> io::Result<Custom> {
+        let in_use =
+            || io::Error::new(ErrorKind::AddrInUse, "another node is using the supplied socket");
+        Ok(Custom {
+            address: self.address,
+            socket: Some(lock(&self.slot).take().ok_or_else(in_use)?),
+            lender: Arc::downgrade(&self.slot),
+            buffer: vec![0; MAX_DATAGRAM].into(),
+            fruitless: 0,
+            rests_until: Instant::now(),
+            warning: None,
+            warned_at: None,
+            error: None,
+            has_failed: false,
+        })
+    }
+}
+
+impl Custom {
+    pub(super) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub(super) async fn readable(&mut self) {
+        let Some(socket) = &mut self.socket else { return };
+        if self.fruitless >= FRUITLESS {
+            sleep_until(self.rests_until).await;
+        }
+        self.error = socket.readable().await.err();
+        self.has_failed = false;
+        self.fruitless = self.fruitless.saturating_add(1);
+        self.rests_until = Instant::now() + REST;
+    }
+
+    pub(super) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
+        let result = self.read();
+        match &result {
+            Ok(_) => self.fruitless = 0,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Err(error) => {
+                self.has_failed = true;
+                self.warn(error);
+            }
+        }
+        result.map(|(length, source)| (source, &mut self.buffer[..length]))
+    }
+
+    pub(super) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        let Some(socket) = &mut self.socket else { return Err(SendFailure::OTHER) };
+        let Err(error) = socket.try_send(transmit.contents, transmit.destination) else {
+            return Ok(());
+        };
+        // The failure detector reports a single member that is out of reach.
+        if failure(&error) == SendFailure::OTHER {
+            self.warn(&error);
+        }
+        Err(failure(&error))
+    }
+
+    pub(super) fn poll_warning(&mut self) -> Option<Warning> {
+        self.warning.take()
+    }
+
+    /// After an error, the socket counts as empty until it is readable again. Otherwise the node would keep reading a
+    /// socket that has failed.
+    fn read(&mut self) -> io::Result<(usize, SocketAddr)> {
+        if let Some(error) = self.error.take() {
+            return Err(error);
+        }
+        let socket =
+            self.socket.as_mut().filter(|_| !self.has_failed).ok_or(ErrorKind::WouldBlock)?;
+        let (length, source) = socket.try_receive(&mut self.buffer)?;
+        let overrun = || io::Error::other("`try_receive` has returned a length beyond its buffer");
+        (length <= self.buffer.len()).then_some((length, source)).ok_or_else(overrun)
+    }
+
+    fn warn(&mut self, error: &io::Error) {
+        if self.warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+            self.warned_at = Some(Instant::now());
+            self.warning = Some(Warning::SocketFailed(error.to_string()));
+        }
+    }
+}
+
+/// A builder that still exists can start another node on the socket.
+impl Drop for Custom {
+    fn drop(&mut self) {
+        self.lender.upgrade().inspect(|slot| *lock(slot) = self.socket.take());
+    }
+}
