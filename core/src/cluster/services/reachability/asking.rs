@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
-use rand::seq::{IteratorRandom, SliceRandom};
+use rand::seq::SliceRandom;
 
 use super::probing::{LONG, PROBING, SHORT};
 use super::{Link, Reachability, Untested, Via, diagnosis};
@@ -197,8 +197,9 @@ impl Asking {
                 && ![member, self.asker].contains(&it.member.id)
         };
         let count = if self.attempts == 0 { 0 } else { HELPERS };
-        let helpers = self.participants.iter().filter(can_help).sample(random, count);
-        let helpers = helpers.into_iter().map(|it| Some(it.member.id));
+        let mut candidates = Vec::from_iter(self.participants.iter().filter(can_help));
+        candidates.shuffle(random);
+        let helpers = candidates.into_iter().take(count).map(|it| Some(it.member.id));
         helpers.chain([to.helper]).map(|helper| Via { member, helper }).collect()
     }
 }

@@ -8,6 +8,7 @@ use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::protocols::reachability::{Control, MAX_PARTICIPANTS, Message, Tally, TestId};
 use crate::transport::frame::Frame;
+use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 /// The number of short probes for each link.
 pub(super) const SHORT: u8 = 36;
@@ -145,10 +146,14 @@ impl Run {
     fn send_round(&mut self, cx: &mut Cx<'_>) {
         let round = self.rounds.len();
         self.rounds.push(cx.now);
+        // Over TCP, packets can be very long, and their length says nothing about the link.
+        let limit = cx.transport.paths.limit;
+        let longest =
+            if cx.view.config.short_segments { limit.min(DEFAULT_MAX_DATAGRAM) } else { limit };
         for (index, target) in self.targets.iter().flatten().enumerate() {
             // The targets take turns, so that the long probes make no burst.
             let is_long = (round + index).is_multiple_of((ROUNDS / LONG).into());
-            let padding = if is_long { cx.transport.paths.limit - PROBE_HEAD } else { 0 };
+            let padding = if is_long { longest - PROBE_HEAD } else { 0 };
             let probe = Message::Probe { test: self.test, round: round as u8, padding };
             cx.send(&[*target], Frame::Reachability(probe));
         }
