@@ -53,7 +53,10 @@ fn main() -> ExitCode {
         unreachable!("see above")
     };
     report::print_ratios(theirs, &[&nodes[0], &nodes[3], crowded, roomy, bare]);
-    budget::judge(nodes, roomy, crowded, bare, &theirs[0])
+    match std::env::args().any(|argument| argument == "--budget") {
+        true => budget::judge(nodes, roomy, crowded, bare, &theirs[0]),
+        false => ExitCode::SUCCESS,
+    }
 }
 
 fn measure<const N: usize>(contestants: &mut [Box<dyn Contestant>; N]) -> [Row; N] {

@@ -23,3 +23,11 @@ pub fn median(values: impl Iterator<Item = f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     values[values.len() / 2]
 }
+
+/// The round with the median ratio. Its figures were measured under the same load of the host, and their
+/// quotient is that ratio.
+pub fn median_round<T>(rounds: impl Iterator<Item = T>, ratio: impl Fn(&T) -> f64) -> T {
+    let mut rounds: Vec<_> = rounds.collect();
+    rounds.sort_by(|a, b| ratio(a).total_cmp(&ratio(b)));
+    rounds.swap_remove(rounds.len() / 2)
+}

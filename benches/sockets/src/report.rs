@@ -1,8 +1,8 @@
-//! Prints the medians of the rounds as a table.
+//! Prints a table of the rounds: the rates of the round with the median ratio, and the median latencies.
 
 use std::time::Duration;
 
-use sockets::median;
+use sockets::{median, median_round};
 
 use crate::group::{Cell, Run};
 
@@ -20,17 +20,17 @@ pub fn print_header() {
     println!("|---|---|---|---|---|---|---|---|");
 }
 
-/// Prints the medians. The ratio is taken within a round, since other work slows down all sides of it.
 pub fn print_row(cell: Cell, rounds: &[Round]) {
-    let median = |figure: &dyn Fn(&Round) -> f64| median(rounds.iter().map(figure));
-    let rates = [0, 1, 2].map(|it| median_rate(rounds.iter().map(|round| round.full_speed[it])));
-    let p99 =
-        [0, 1, 2].map(|it| format!("{:.1}", median(&|round| round.p99[it].as_secs_f64() * 1e3)));
-    let ratio = median(&|round| {
+    let ratio = |round: &&Round| {
         let [ours, iroh, gossipsub] = round.full_speed;
         ours.rate / iroh.rate.max(gossipsub.rate)
-    });
-    println!("| {cell} | {} | {ratio:.1} | {} |", rates.join(" | "), p99.join(" | "));
+    };
+    let typical = median_round(rounds.iter(), ratio);
+    let runs = |it: usize| rounds.iter().map(move |round| round.full_speed[it]);
+    let rates = [0, 1, 2].map(|it| marked_rate(typical.full_speed[it], runs(it)));
+    let p99 = |it: usize| median(rounds.iter().map(|round| round.p99[it].as_secs_f64() * 1e3));
+    let p99 = [0, 1, 2].map(|it| format!("{:.1}", p99(it)));
+    println!("| {cell} | {} | {:.1} | {} |", rates.join(" | "), ratio(&typical), p99.join(" | "));
 }
 
 pub fn print_topics_header() {
@@ -40,14 +40,15 @@ pub fn print_topics_header() {
 
 /// A round has the runs at full speed of rumormill and of gossipsub.
 pub fn print_topics_row(cell: Cell, rounds: &[[Run; 2]]) {
-    let [ours, theirs] = [0, 1].map(|it| median_rate(rounds.iter().map(|runs| runs[it])));
-    let ratio = median(rounds.iter().map(|[ours, theirs]| ours.rate / theirs.rate));
-    println!("| {cell} | {ours} | {theirs} | {ratio:.1} |");
+    let ratio = |runs: &&[Run; 2]| runs[0].rate / runs[1].rate;
+    let typical = median_round(rounds.iter(), ratio);
+    let [ours, theirs] =
+        [0, 1].map(|it| marked_rate(typical[it], rounds.iter().map(|runs| runs[it])));
+    println!("| {cell} | {ours} | {theirs} | {:.1} |", ratio(&typical));
 }
 
-/// The median rate of the runs, marked with † if any of them lost messages.
-fn median_rate(mut runs: impl Iterator<Item = Run> + Clone) -> String {
-    let rate = median(runs.clone().map(|run| run.rate));
-    let mark = if runs.any(|run| run.lost > 0) { " †" } else { "" };
-    format!("{rate:.0}{mark}")
+/// The rate of one run, marked with † if any of the contestant's runs has lost messages.
+fn marked_rate(run: Run, mut all: impl Iterator<Item = Run>) -> String {
+    let mark = if all.any(|run| run.lost > 0) { " †" } else { "" };
+    format!("{:.0}{mark}", run.rate)
 }

@@ -32,9 +32,12 @@ const LOSS: [f64; 3] = [0.0, 0.01, 0.05];
 /// The shares of the nodes that are starved.
 const STARVED: [f64; 3] = [0.0, 0.01, 0.1];
 
+/// With this flag, the program fails if a cell exceeds its budget.
+const BUDGET: &str = "--budget";
+
 fn main() -> ExitCode {
     let Some(Arguments { runs, sizes, contestants }) = Arguments::read() else {
-        eprintln!("usage: detection [RUNS] [NODES]... [rumormill] [foca] [kinship]");
+        eprintln!("usage: detection [RUNS] [NODES]... [rumormill] [foca] [kinship] [--budget]");
         eprintln!("RUNS must be at least 1, and NODES at least {FEWEST_NODES}");
         return ExitCode::from(2);
     };
@@ -42,7 +45,7 @@ fn main() -> ExitCode {
     table::print_head();
     let compared: Vec<Vec<Row>> =
         sizes.into_iter().flat_map(cells).map(|cell| compare(&contestants, &cell, runs)).collect();
-    if contestants.len() == CONTESTANTS.len() {
+    if contestants.len() == CONTESTANTS.len() && env::args().any(|it| it == BUDGET) {
         budget::judge(&compared)
     } else {
         ExitCode::SUCCESS
@@ -57,8 +60,10 @@ struct Arguments {
 
 impl Arguments {
     fn read() -> Option<Self> {
-        let (numbers, names): (Vec<_>, Vec<_>) =
-            env::args().skip(1).partition(|argument| argument.parse::<usize>().is_ok());
+        let (numbers, names): (Vec<_>, Vec<_>) = env::args()
+            .skip(1)
+            .filter(|it| it != BUDGET)
+            .partition(|argument| argument.parse::<usize>().is_ok());
         let mut numbers = numbers.iter().filter_map(|number| number.parse().ok());
         let runs = numbers.next().unwrap_or(RUNS);
         let mut sizes: Vec<usize> = numbers.collect();

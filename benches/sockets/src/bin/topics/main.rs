@@ -6,7 +6,7 @@ mod rumormill;
 
 use anyhow::{Context, Result};
 use pubsub::{Contestant, Load};
-use sockets::median;
+use sockets::{median, median_round};
 
 use self::options::{Measurement, Options};
 
@@ -42,12 +42,13 @@ fn throughput(options: &Options) -> Result<()> {
     ));
     for load in options.grid() {
         let rounds = Rounds::run(options, |it| (it.throughput)(load))?;
+        let rates = rounds.typical(|it| it.rate, f64::max);
         println!(
             "| {} | {} | {} | {} | {} | {} | {} |",
             describe(load),
-            rounds.medians(|it| it.rate, 0),
-            rounds.ratio(|it| it.rate, f64::max),
-            rounds.ratio_of(&broadcast::BROADCAST, &[&rumormill::PLAIN], |it| it.rate, f64::max),
+            rates.medians(|it| *it, 0),
+            cell(rates.ours_to_best(f64::max)),
+            cell(rates.broadcast_to_topic()),
             rounds.medians(|it| it.processor_time.as_secs_f64() * 1e6, 2),
             rounds.medians(|it| it.latency.as_secs_f64() * 1e3, 1),
             rounds.totals(|it| it.lost),
@@ -70,8 +71,9 @@ fn requests(options: &Options) -> Result<()> {
         for &callers in &options.callers {
             let rounds =
                 Rounds::run(options, |it| (it.requests)(nodes, callers, options.duration))?;
-            let (rates, ratio) = (rounds.medians(|it| *it, 0), rounds.ratio(|it| *it, f64::max));
-            println!("| {nodes} | {callers} | {rates} | {ratio} |");
+            let rates = rounds.typical(|it| *it, f64::max);
+            let ratio = cell(rates.ours_to_best(f64::max));
+            println!("| {nodes} | {callers} | {} | {ratio} |", rates.medians(|it| *it, 0));
         }
     }
     Ok(())
@@ -81,7 +83,8 @@ fn round_trip(options: &Options) -> Result<()> {
     print_header(&format!("round trip in µs: {} | ours / best", names(options)));
     let rounds =
         Rounds::run(options, |it| Ok((it.round_trip)(options.duration)?.as_secs_f64() * 1e6))?;
-    println!("| {} | {} |", rounds.medians(|it| *it, 1), rounds.ratio(|it| *it, f64::min));
+    let times = rounds.typical(|it| *it, f64::min);
+    println!("| {} | {} |", times.medians(|it| *it, 1), cell(times.ours_to_best(f64::min)));
     Ok(())
 }
 
@@ -112,31 +115,14 @@ impl<T> Rounds<T> {
         medians.map(|it| format!("{it:.decimals$}")).collect::<Vec<_>>().join(" | ")
     }
 
-    /// The median ratio of our figure to the best peer's. If several of [`OURS`] have run, the
-    /// first one counts.
-    fn ratio(&self, figure: fn(&T) -> f64, best: fn(f64, f64) -> f64) -> String {
-        let ours = OURS.iter().find(|it| self.0.iter().any(|(name, _)| *name == it.name));
-        ours.map_or("-".into(), |it| self.ratio_of(it, PEERS, figure, best))
-    }
-
-    /// The median ratio of a contestant's figure to the best figure among `peers`. Ratios are taken
-    /// within a round, so that other load on the host affects both sides.
-    fn ratio_of(
-        &self,
-        contestant: &Contestant,
-        peers: &[&Contestant],
-        figure: fn(&T) -> f64,
-        best: fn(f64, f64) -> f64,
-    ) -> String {
-        let ours = self.0.iter().find(|(name, _)| *name == contestant.name);
-        let peers = self.0.iter().filter(|(name, _)| peers.iter().any(|it| it.name == *name));
-        let ratio = |(round, ours): (usize, &T)| {
-            let peers = peers.clone().map(|(_, results)| figure(&results[round]));
-            Some(figure(ours) / peers.reduce(best)?)
+    /// Keeps only the round in which our figure has its median ratio to the best peer's. If several of [`OURS`]
+    /// have run, the first one counts.
+    fn typical(&self, figure: fn(&T) -> f64, best: fn(f64, f64) -> f64) -> Rounds<f64> {
+        let rounds = self.0.first().map_or(0, |(_, results)| results.len());
+        let only = |round: usize| {
+            Rounds(self.0.iter().map(|(name, it)| (*name, vec![figure(&it[round])])).collect())
         };
-        let ratios: Option<Vec<_>> =
-            ours.and_then(|(_, results)| results.iter().enumerate().map(ratio).collect());
-        ratios.map_or("-".into(), |it| format!("{:.2}", median(it.into_iter())))
+        median_round((0..rounds).map(only), |it| it.ours_to_best(best).unwrap_or(it.0[0].1[0]))
     }
 
     /// Names the contestants whose total is not zero.
@@ -147,4 +133,24 @@ impl<T> Rounds<T> {
         });
         named.reduce(|all, next| format!("{all}, {next}")).unwrap_or("0".into())
     }
+}
+
+/// The ratios within a single round.
+impl Rounds<f64> {
+    fn figure_of(&self, contestant: &Contestant) -> Option<f64> {
+        self.0.iter().find(|(name, _)| *name == contestant.name).map(|(_, figures)| figures[0])
+    }
+
+    fn ours_to_best(&self, best: fn(f64, f64) -> f64) -> Option<f64> {
+        let ours = OURS.iter().find_map(|it| self.figure_of(it))?;
+        Some(ours / PEERS.iter().filter_map(|it| self.figure_of(it)).reduce(best)?)
+    }
+
+    fn broadcast_to_topic(&self) -> Option<f64> {
+        Some(self.figure_of(&broadcast::BROADCAST)? / self.figure_of(&rumormill::PLAIN)?)
+    }
+}
+
+fn cell(ratio: Option<f64>) -> String {
+    ratio.map_or("-".into(), |it| format!("{it:.2}"))
 }
