@@ -9,6 +9,7 @@ macro_rules! pages {
 
 pages! {
     Readme: "README.md",
+    QuickStart: "docs/quick-start.md",
     Paper: "docs/paper.md",
     Library: "docs/library.md",
     Embedding: "docs/embedding.md",

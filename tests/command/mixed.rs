@@ -116,13 +116,13 @@ impl Agent {
 }
 
 #[test]
-fn the_application_of_the_readme_joins_the_command() -> Result {
+fn the_application_of_the_quick_start_joins_the_command() -> Result {
     if env::var_os(AS_EXAMPLE).is_some() {
         return application::main();
     }
     let source = include_str!("../../examples/run.rs").replace("pub(crate) ", "");
     let (_title, source) = source.split_once('\n').ok_or("it has lines")?;
-    assert!(source.lines().count() <= 20 && include_str!("../../README.md").contains(source));
+    assert!(source.lines().count() <= 20 && include_str!("../../docs/quick-start.md").contains(source));
 
     let [home] = homes("readme");
     let mut seed = Agent::start(THIS_COMMAND.into(), &home, &["--name", "seed"]);
