@@ -122,7 +122,9 @@ fn the_application_of_the_quick_start_joins_the_command() -> Result {
     }
     let source = include_str!("../../examples/run.rs").replace("pub(crate) ", "");
     let (_title, source) = source.split_once('\n').ok_or("it has lines")?;
-    assert!(source.lines().count() <= 20 && include_str!("../../docs/quick-start.md").contains(source));
+    assert!(
+        source.lines().count() <= 20 && include_str!("../../docs/quick-start.md").contains(source)
+    );
 
     let [home] = homes("readme");
     let mut seed = Agent::start(THIS_COMMAND.into(), &home, &["--name", "seed"]);
