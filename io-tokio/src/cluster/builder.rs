@@ -126,7 +126,7 @@ pub enum JoinError {
         seeds: Vec<String>,
         /// Why the node is not ready.
         reason: NotReady,
-        /// Over TCP, why the latest connection has failed.
+        /// Over TCP, why the latest connection has failed. On a supplied socket, the socket's error.
         connection_error: Option<String>,
     },
     /// The [dedicated thread](ClusterBuilder::dedicated_thread) or its runtime cannot be created.
@@ -137,6 +137,12 @@ pub enum JoinError {
         "a supplied socket cannot use TCP or TLS; remove one of the two, and encrypt with a shared key"
     )]
     SocketWithTcp,
+    /// The address of a [supplied socket](ClusterBuilder::socket) has port 0.
+    #[error("the `local_address` of the supplied socket has port 0; give each node its own port")]
+    SocketWithoutPort,
+    /// A node from a clone of the builder runs on the [supplied socket](ClusterBuilder::socket).
+    #[error("another node is using the supplied socket; stop it, or give each node its own socket")]
+    SocketInUse,
 }
 
 impl Default for ClusterBuilder {
@@ -193,7 +199,7 @@ impl ClusterBuilder {
     /// Listens on this IP address and port.
     ///
     /// By default, the node picks a free port on the local address that has a route to the seeds.
-    /// Without seeds, it uses `127.0.0.1`.
+    /// Without seeds, it uses `127.0.0.1`. A [supplied socket](Self::socket) keeps its own address.
     pub fn bind(self, address: impl ToString) -> Self {
         if self.socket.is_some() { self } else { Self { bind: Some(address.to_string()), ..self } }
     }
@@ -412,6 +418,9 @@ impl ClusterBuilder {
         if self.socket.is_some() && self.transport == Transport::Tcp {
             return Err(JoinError::SocketWithTcp);
         }
+        if self.socket.as_ref().is_some_and(|it| it.address().port() == 0) {
+            return Err(JoinError::SocketWithoutPort);
+        }
         self.parsed_seeds()?;
         self.parsed_advertise()?;
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
@@ -499,7 +508,10 @@ impl ClusterBuilder {
             cluster.protocols_started().await;
             return Ok(cluster);
         };
-        let connection_error = cluster.shared.monitor.as_ref().and_then(|it| it.latest_failure());
+        let connection_error = match &self.socket {
+            Some(socket) => socket.latest_failure(),
+            None => cluster.shared.monitor.as_ref().and_then(|it| it.latest_failure()),
+        };
         let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
         Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason, connection_error })
     }
@@ -551,8 +563,7 @@ impl ClusterBuilder {
             // advertises.
             bind = advertise.with(ip, bind.port());
         }
-        let opened = self.open(bind, |port| advertise.with(ip, port)).await;
-        let mut socket = opened.map_err(|error| bind_error(bind, error))?;
+        let mut socket = self.open(bind, |port| advertise.with(ip, port)).await?;
 
         let (epoch, entropy) = self.network.new_epoch(socket.address());
         let address = match &socket {
@@ -587,15 +598,18 @@ impl ClusterBuilder {
         &self,
         bind: SocketAddr,
         advertise: impl FnOnce(u16) -> SocketAddr,
-    ) -> io::Result<Socket> {
-        match (&self.network, self.transport, &self.socket) {
-            (Network::System, _, Some(socket)) => socket.lend().map(Box::new).map(Socket::Custom),
+    ) -> Result<Socket, JoinError> {
+        let bound = match (&self.network, self.transport, &self.socket) {
+            (Network::System, _, Some(socket)) => {
+                Ok(Socket::Custom(Box::new(socket.lend().ok_or(JoinError::SocketInUse)?)))
+            }
             (Network::System, Transport::Tcp, None) => {
-                let tcp = Tcp::bind(bind, advertise, &self.config, self.security.clone())?;
-                Ok(Socket::Tcp(Box::new(tcp)))
+                let tcp = Tcp::bind(bind, advertise, &self.config, self.security.clone());
+                tcp.map(Box::new).map(Socket::Tcp)
             }
             _ => self.network.bind(bind).await,
-        }
+        };
+        Ok(bound.map_err(|error| bind_error(bind, error))?)
     }
 
     /// The address to bind, and the IP address to advertise.

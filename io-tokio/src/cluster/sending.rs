@@ -30,7 +30,7 @@ pub struct ConfirmedSend {
 }
 
 /// A message that [`Cluster::try_broadcast`] has not sent, and why.
-#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, thiserror::Error)]
 #[error("{reason}")]
 #[non_exhaustive]
 pub struct Unsent {
@@ -38,6 +38,14 @@ pub struct Unsent {
     pub payload: Bytes,
     /// [`SendError::Blocked`] if the node has no room at the moment.
     pub reason: SendError,
+}
+
+/// Shows only the length of the payload, which can have a megabyte.
+impl std::fmt::Debug for Unsent {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { payload, reason } = self;
+        f.debug_struct("Unsent").field("bytes", &payload.len()).field("reason", reason).finish()
+    }
 }
 
 impl Cluster {

@@ -16,6 +16,9 @@ use crate::system::lock;
 /// After this many wake-ups in a row without a datagram, the node rests before each further attempt.
 const FRUITLESS: u32 = 16;
 
+/// This many empty datagrams in a row are an error. A node never sends one, but a stream that has ended reads like them.
+const EMPTY: u32 = 256;
+
 const REST: Duration = Duration::from_millis(20);
 
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -75,13 +78,18 @@ impl<S: DatagramSocket> AnySocket for S {
     }
 }
 
-type Slot = Mutex<Option<Box<dyn AnySocket>>>;
+/// What a builder shares with the node that uses its socket.
+struct Slot {
+    /// `None` while a node uses the socket.
+    socket: Option<Box<dyn AnySocket>>,
+    latest_failure: Option<String>,
+}
 
 /// A builder's socket. The clones of the builder share it, and lend it to one node at a time.
 #[derive(Clone)]
 pub(crate) struct Supplied {
     address: SocketAddr,
-    slot: Arc<Slot>,
+    slot: Arc<Mutex<Slot>>,
 }
 
 /// The socket while a node uses it.
@@ -89,7 +97,7 @@ pub(crate) struct Custom {
     address: SocketAddr,
     /// `None` only while this is dropped.
     socket: Option<Box<dyn AnySocket>>,
-    lender: Weak<Slot>,
+    lender: Weak<Mutex<Slot>>,
     buffer: Box<[u8]>,
     /// The wake-ups since the latest datagram.
     fruitless: u32,
@@ -103,19 +111,28 @@ pub(crate) struct Custom {
 
 impl Supplied {
     pub(crate) fn new(socket: impl DatagramSocket) -> Self {
-        Self { address: socket.local_address(), slot: Arc::new(Mutex::new(Some(Box::new(socket)))) }
+        let address = socket.local_address();
+        let slot = Slot { socket: Some(Box::new(socket)), latest_failure: None };
+        Self { address, slot: Arc::new(Mutex::new(slot)) }
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    pub(crate) fn lend(&self) -> io::Result<Custom> {
-        let in_use =
-            || io::Error::new(ErrorKind::AddrInUse, "another node is using the supplied socket");
-        Ok(Custom {
+    /// The latest error of which the socket's latest node has warned.
+    pub(crate) fn latest_failure(&self) -> Option<String> {
+        lock(&self.slot).latest_failure.clone()
+    }
+
+    /// Returns `None` while another node uses the socket.
+    pub(crate) fn lend(&self) -> Option<Custom> {
+        let mut slot = lock(&self.slot);
+        let socket = slot.socket.take()?;
+        slot.latest_failure = None;
+        Some(Custom {
             address: self.address,
-            socket: Some(lock(&self.slot).take().ok_or_else(in_use)?),
+            socket: Some(socket),
             lender: Arc::downgrade(&self.slot),
             buffer: vec![0; MAX_DATAGRAM].into(),
             fruitless: 0,
@@ -181,15 +198,28 @@ impl Custom {
         }
         let socket =
             self.socket.as_mut().filter(|_| !self.has_failed).ok_or(ErrorKind::WouldBlock)?;
-        let (length, source) = socket.try_receive(&mut self.buffer)?;
-        let overrun = || io::Error::other("`try_receive` has returned a length beyond its buffer");
-        (length <= self.buffer.len()).then_some((length, source)).ok_or_else(overrun)
+        for _ in 0..EMPTY {
+            let (length, source) = socket.try_receive(&mut self.buffer)?;
+            if length > self.buffer.len() {
+                return Err(io::Error::other(
+                    "`try_receive` has returned a length beyond its buffer",
+                ));
+            }
+            if length > 0 {
+                return Ok((length, source));
+            }
+        }
+        Err(io::Error::other(
+            "`try_receive` keeps returning empty datagrams; its stream may have ended",
+        ))
     }
 
     fn warn(&mut self, error: &io::Error) {
         if self.warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
             self.warned_at = Some(Instant::now());
             self.warning = Some(Warning::SocketFailed(error.to_string()));
+            let failure = format!("the supplied socket has failed: {error}");
+            self.lender.upgrade().inspect(|slot| lock(slot).latest_failure = Some(failure));
         }
     }
 }
@@ -197,6 +227,6 @@ impl Custom {
 /// A builder that still exists can start another node on the socket.
 impl Drop for Custom {
     fn drop(&mut self) {
-        self.lender.upgrade().inspect(|slot| *lock(slot) = self.socket.take());
+        self.lender.upgrade().inspect(|slot| lock(slot).socket = self.socket.take());
     }
 }

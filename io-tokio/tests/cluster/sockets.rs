@@ -33,6 +33,8 @@ enum Fault {
     Restless,
     /// `try_receive` claims more bytes than the buffer has.
     Overrun,
+    /// `try_receive` keeps returning a length of 0, as a stream does at its end.
+    Ended,
 }
 
 /// Connects the sockets. Only the socket with port 2 has the fault.
@@ -101,6 +103,7 @@ impl DatagramSocket for Socket {
         match (self.fault(), next) {
             (Fault::Closed | Fault::Unreadable, _) => Err(ErrorKind::BrokenPipe.into()),
             (Fault::Overrun, _) => Ok((usize::MAX, self.address)),
+            (Fault::Ended, _) => Ok((0, self.address)),
             (Fault::None, Some((datagram, source))) => {
                 buffer[..datagram.len()].copy_from_slice(&datagram);
                 Ok((datagram.len(), source))
@@ -148,7 +151,7 @@ async fn encrypted_services_work_on_a_socket_with_a_short_queue() -> Outcome {
 
 #[tokio::test(start_paused = true)]
 async fn a_failing_socket_is_reported_without_spinning_and_can_recover() -> Outcome {
-    for fault in [Fault::Closed, Fault::Unreadable, Fault::Overrun, Fault::Restless] {
+    for fault in [Fault::Closed, Fault::Unreadable, Fault::Overrun, Fault::Ended, Fault::Restless] {
         let hub = Arc::<Hub>::default();
         let [_a, b] = hub.pair().await?;
         hub.set(fault);
@@ -165,12 +168,21 @@ async fn a_failing_socket_is_reported_without_spinning_and_can_recover() -> Outc
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_cannot_join_names_the_fault_of_its_socket() {
+    let hub = Arc::<Hub>::default();
+    assert!(matches!(hub.node(0).join().await, Err(JoinError::SocketWithoutPort)));
+    hub.set(Fault::Closed);
+    let error = hub.node(2).join().await.expect_err("its socket is closed").to_string();
+    assert!(error.contains("the supplied socket has failed: broken pipe"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_builder_lends_its_socket_to_one_node_at_a_time() -> Outcome {
     let hub = Arc::<Hub>::default();
     let builder = hub.node(1).bind("127.0.0.1:9");
     let first = builder.clone().start().await?;
     assert_eq!(first.address().to_string(), "192.0.2.1:1");
-    assert!(matches!(builder.clone().start().await, Err(JoinError::Bind(_))));
+    assert!(matches!(builder.clone().start().await, Err(JoinError::SocketInUse)));
     first.abort().await;
     assert!(matches!(
         builder.clone().transport(Transport::Tcp).start().await,
