@@ -11,7 +11,7 @@ const NAMED: usize = 5;
 /// The JSON form of [`reachability::Reachability`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Reachability {
-    /// Whether no link has a fault, and no member is silent or has failed.
+    /// Whether no link has a fault, and no member is silent, has failed, or is busy with another test.
     pub healthy: bool,
     /// The whole result in sentences, beginning with the gravest fault.
     pub conclusion: Vec<String>,
@@ -75,8 +75,8 @@ const REASONS: [(reachability::Untested, &str, &str, &str); 4] = {
         (
             Failed,
             "failed",
-            "failed, and no answer from",
-            "restart or reconnect, or run `rumormill members forget`",
+            "listed as failed, and silent:",
+            "restart each such member, or run `rumormill members forget --failed`",
         ),
         (Busy, "busy", "not tested, because another test is running:", "try again in ten seconds"),
         (
@@ -96,7 +96,7 @@ impl From<&reachability::Reachability> for Reachability {
             members(result, *why).map(|member| Untested { member, reason: (*reason).into() })
         });
         Self {
-            healthy: result.is_healthy(),
+            healthy: is_healthy(result),
             conclusion: conclusion(result),
             findings: result.findings.iter().map(Finding::from).collect(),
             members: result.members.iter().map(Named::from).collect(),
@@ -106,6 +106,11 @@ impl From<&reachability::Reachability> for Reachability {
             started: result.started.as_millis() as u64,
         }
     }
+}
+
+/// A script must not take the collision of two tests for a success.
+fn is_healthy(result: &reachability::Reachability) -> bool {
+    result.is_healthy() && members(result, reachability::Untested::Busy).next().is_none()
 }
 
 fn members(
@@ -130,7 +135,8 @@ fn conclusion(result: &reachability::Reachability) -> Vec<String> {
     if result.findings.is_empty() {
         let unknown = result.links.iter().flatten().filter(|it| it.is_none()).count() - tested;
         let verdict = match (tested, unknown) {
-            (0 | 1, _) => "there is no link to test".into(),
+            (0 | 1, _) if result.untested.is_empty() => "there is no link to test".into(),
+            (0 | 1, _) => "no link was tested".into(),
             (_, 0) if result.untested.is_empty() && result.unsampled == 0 => {
                 format!("all {tested} members reach each other")
             }
@@ -139,7 +145,7 @@ fn conclusion(result: &reachability::Reachability) -> Vec<String> {
                 "no fault was found, but some of the {tested} members do not list each other yet"
             ),
         };
-        sentences.insert(if result.is_healthy() { 0 } else { sentences.len() }, verdict);
+        sentences.insert(if is_healthy(result) { 0 } else { sentences.len() }, verdict);
     }
     if result.unsampled > 0 {
         sentences.push(format!(
@@ -187,5 +193,29 @@ impl From<reachability::Link> for Link {
             long_received,
             rtt_ms: rtt.map(|it| it.as_micros() as f64 / 1000.0),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::Reachability;
+    use crate::cluster::{Cluster, MemoryNetwork};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_test_that_meets_another_is_no_success() -> Result<(), Box<dyn std::error::Error>> {
+        let network = MemoryNetwork::new(7);
+        let a = Cluster::builder().network(&network).join().await?;
+        let b = Cluster::builder().network(&network).seed(a.address()).join().await?;
+        let later = async {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            b.reachability().await
+        };
+        let (first, second) = tokio::join!(a.reachability(), later);
+        let [first, second] = [&first?, &second?].map(Reachability::from);
+        assert!(first.healthy && !second.healthy);
+        assert!(second.conclusion[0].contains("another test is running"), "{second:?}");
+        Ok(())
     }
 }

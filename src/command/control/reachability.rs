@@ -25,7 +25,7 @@ const SHOWN: usize = 10;
 /// All members probe each other for four seconds, and the conclusion names the links that are blocked, lose datagrams, or drop long
 /// ones. In a cluster of over 64 members, each run tests a sample. A matrix follows for up to ten members.
 ///
-/// Exit codes: 0 no fault was found; 1 a link has a fault, or a member does not answer; 2 an error.
+/// Exit codes: 0 no fault was found; 1 a link has a fault, or a member is silent or busy with another test; 2 an error.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -85,7 +85,7 @@ fn cell(link: Link) -> String {
         (0, 0, ..) => "nothing".into(),
         (_, 0, 0..=5, _) => "only short".into(),
         (.., 0, Some(rtt)) => format!("{rtt:.2} ms"),
-        (.., 0, None) => "one way".into(),
+        (.., 0, None) => "arrives".into(),
         _ => format!("{:.0} % lost", 100.0 * f64::from(lost) / f64::from(link.sent)),
     }
 }
