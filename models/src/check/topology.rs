@@ -136,7 +136,7 @@ impl Overlay {
         let refusal = |reason| CheckError::InvalidTopology { node, reason };
         if peers.len() > self.capacity as usize {
             let (size, capacity) = (peers.len(), self.capacity);
-            return Err(refusal(format!("has {size} peers, but a capacity of {capacity}")));
+            return Err(refusal(format!("has a size of {size}, but a capacity of {capacity}")));
         }
         let mut view = Neighborhood::new(node, self.capacity);
         for peer in peers {
@@ -144,6 +144,9 @@ impl Overlay {
                 return Err(refusal(format!(
                     "names node {peer}, but there are only {nodes} nodes"
                 )));
+            }
+            if view.contains(&peer) {
+                return Err(refusal(format!("names node {peer} twice")));
             }
             view.add(peer).map_err(|why| refusal(format!("cannot take node {peer}: {why}")))?;
         }

@@ -58,6 +58,7 @@ const RAISE_BOUND: &str = "  help: this may be no bug of the protocol; raise `in
 const NEVER_QUIET: &str = "  help: timers wait for messages that never cease; if that is intended, \
     use `Scheduler::Asynchronous`";
 const AT_REST: &str = "  note: the run can end here: all views are right, and no timer is armed";
+const OVERLAY_AT_REST: &str = "  note: the run can end here: no timer is armed";
 const TRAPPED: &str = "  note: from here on, unless another fault occurs, no run reaches a state in \
     which the predicate is sure to stay true";
 
@@ -76,7 +77,9 @@ impl Engine {
         if let Some(hosting) = self.rules.hosting {
             notes.extend(self.moved_nodes(&execution.end));
             match evidence {
-                Evidence::FairCounterexample if back_to.is_none() => notes.push(AT_REST.into()),
+                Evidence::FairCounterexample if back_to.is_none() => {
+                    notes.push(if hosting.is_overlay { OVERLAY_AT_REST } else { AT_REST }.into());
+                }
                 Evidence::Trap => notes.push(TRAPPED.into()),
                 Evidence::Counterexample if !hosting.loss => {
                     notes.extend(execution.end.flights.iter().map(|it| self.still_in_flight(*it)));

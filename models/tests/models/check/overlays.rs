@@ -163,12 +163,15 @@ fn a_simulation_reports_the_final_in_degrees() -> Outcome {
 #[test]
 fn an_impossible_topology_is_refused_with_its_cause() {
     let cases = [
-        (Topology::ring(2), "has 2 peers, but a capacity of 1"),
-        (Topology::random(2), "has 2 peers, but a capacity of 1"),
+        (Topology::ring(2), "has a size of 2, but a capacity of 1"),
+        (Topology::random(2), "has a size of 2, but a capacity of 1"),
         (Topology::from_fn(|node, _| vec![node]), "its own neighbour"),
         (Topology::from_fn(|_, nodes| vec![nodes]), "names node 3, but there are only 3 nodes"),
         (Topology::from_fn(|_, _| panic!("no view")), "no view"),
     ];
+    let twice = greeters(Topology::from_fn(|node, nodes| vec![(node + 1) % nodes; 2]), 2);
+    let refusal = twice.sometimes("any", |_| true).explore().expect_err("it is impossible");
+    has_parts(refusal.to_string(), &["names node 1 twice"]);
     for (topology, cause) in cases {
         let explored = greeters(topology.clone(), 1).sometimes("any", |_| true).explore().map(drop);
         let simulated = greeters(topology, 1).sometimes("any", |_| true).simulate("any", [3], 0..1);
