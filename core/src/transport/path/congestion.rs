@@ -103,6 +103,8 @@ pub(super) struct Congestion {
     accepted_delay: Duration,
     /// The queueing delay: the latest delay minus `accepted_delay`.
     queue_delay: Duration,
+    /// Whether the queueing delay has been too high ever since a round trip with a drained window.
+    was_drained_in_vain: bool,
     /// The time at which everything sent so far would have left at the pacing rate.
     idle_at: Duration,
     pub(super) lateness: Lateness,
@@ -130,6 +132,7 @@ impl Congestion {
             latest_sample: 0,
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
+            was_drained_in_vain: false,
             idle_at: Duration::ZERO,
             lateness: Lateness::default(),
             losses: Losses::default(),
@@ -291,15 +294,16 @@ impl Congestion {
         self.accepted_delay = self.accepted_delay.min(delay);
         self.queue_delay = delay - self.accepted_delay;
         if self.queue_delay <= MAX_QUEUE {
+            self.was_drained_in_vain = false;
             return;
         }
-        // Only so small a window shows that the delay has another cause. Other paths may also hold the queue just
-        // above the limit for a while. If each of them accepted that delay, the limit would rise for all.
+        // Only so small a window shows that the delay has another cause. Other paths get one more round trip to
+        // drain their part of the queue. If each path accepted the delay at once, the limit would rise for all.
         let is_drained = self.window / self.datagram <= DRAINED;
-        let has_lasted = !rtt.shows_queue();
-        if is_drained && (has_lasted || self.queue_delay > MAX_QUEUE * 5 / 4) {
+        if is_drained && self.was_drained_in_vain {
             self.accepted_delay = delay;
         }
+        self.was_drained_in_vain |= is_drained;
         self.reduce_to((self.window / 2).max(DRAINED * self.datagram).min(self.window));
         self.draining = next;
         self.window_before_loss = 0;
