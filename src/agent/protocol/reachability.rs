@@ -96,7 +96,7 @@ impl From<&reachability::Reachability> for Reachability {
             members(result, *why).map(|member| Untested { member, reason: (*reason).into() })
         });
         Self {
-            healthy: is_healthy(result),
+            healthy: result.is_healthy(),
             conclusion: conclusion(result),
             findings: result.findings.iter().map(Finding::from).collect(),
             members: result.members.iter().map(Named::from).collect(),
@@ -106,11 +106,6 @@ impl From<&reachability::Reachability> for Reachability {
             started: result.started.as_millis() as u64,
         }
     }
-}
-
-/// A script must not take the collision of two tests for a success.
-fn is_healthy(result: &reachability::Reachability) -> bool {
-    result.is_healthy() && members(result, reachability::Untested::Busy).next().is_none()
 }
 
 fn members(
@@ -145,7 +140,7 @@ fn conclusion(result: &reachability::Reachability) -> Vec<String> {
                 "no fault was found, but some of the {tested} members do not list each other yet"
             ),
         };
-        sentences.insert(if is_healthy(result) { 0 } else { sentences.len() }, verdict);
+        sentences.insert(if result.is_healthy() { 0 } else { sentences.len() }, verdict);
     }
     if result.unsampled > 0 {
         sentences.push(format!(

@@ -96,10 +96,10 @@ pub enum Party {
 }
 
 impl Reachability {
-    /// Whether no link has a fault, and no member is silent or has failed.
+    /// Whether no link has a fault, and no member is silent, has failed, or is busy with another test.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
-        let is_missing = |(_, why): &(_, _)| matches!(why, Untested::Silent | Untested::Failed);
+        let is_missing = |(_, why): &(_, _)| *why != Untested::Unsupported;
         self.findings.is_empty() && !self.untested.iter().any(is_missing)
     }
 }
