@@ -39,7 +39,6 @@ pub mod periodic_gossip;
 pub mod queries;
 pub mod random_walk;
 pub mod reach;
-pub(crate) mod reachability;
 pub mod rendezvous;
 pub mod renyi_erdos;
 pub(crate) mod replacement;

@@ -5,6 +5,8 @@
 //! warning. Such a frame is therefore sent only in three cases: in reply to a node that runs a
 //! later release, at the application's request, or to reach a member that does not answer directly.
 
+pub(crate) mod reachability;
+
 use alloc::boxed::Box;
 
 use arrayvec::ArrayVec;
@@ -18,7 +20,7 @@ use crate::protocols::lifecycle::Stage;
 use crate::protocols::negotiation::{self, ProtocolId};
 use crate::protocols::streams::{Head, MAX_HEADS};
 use crate::protocols::{
-    ages, collecting, gauges, handover, map, queries, reach, reachability, replacement, topics,
+    ages, collecting, gauges, handover, map, queries, reach, replacement, topics,
 };
 use crate::stacks::standard::Message;
 use crate::subject::Subject;

@@ -39,8 +39,8 @@ use crate::SocketPeer;
 use crate::cluster::Event;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::protocols::reachability::{Control, Message, Route, TestId};
 use crate::transport::frame::Frame;
+use crate::transport::frame::reachability::{Control, Message, Route, TestId};
 use crate::transport::path::Class;
 
 pub(crate) struct ReachabilityService {

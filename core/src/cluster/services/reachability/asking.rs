@@ -13,7 +13,7 @@ use super::{Link, Reachability, Untested, Via, diagnosis};
 use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Capability, Member, MemberState};
-use crate::protocols::reachability::{Control, MAX_PARTICIPANTS, Tally, TestId};
+use crate::transport::frame::reachability::{Control, MAX_PARTICIPANTS, Tally, TestId};
 
 /// The time between two attempts of a request.
 const RETRY: Duration = Duration::from_millis(500);

@@ -6,8 +6,8 @@ use core::time::Duration;
 
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
-use crate::protocols::reachability::{Control, MAX_PARTICIPANTS, Message, Tally, TestId};
 use crate::transport::frame::Frame;
+use crate::transport::frame::reachability::{Control, MAX_PARTICIPANTS, Message, Tally, TestId};
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 /// The number of short probes for each link.
