@@ -27,7 +27,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// [`ClusterBuilder::socket`](crate::cluster::ClusterBuilder::socket).
 ///
 /// A datagram may be lost, duplicated or reordered, but must arrive whole. It has at most
-/// [`max_datagram`](crate::cluster::Config::max_datagram) bytes. No method may block.
+/// [`max_datagram`](crate::cluster::Config::max_datagram) bytes, and 32 more with encryption. No method may
+/// block.
 ///
 /// The node survives any error of its socket. It counts the error in its metrics, and reports
 /// [`Warning::SocketFailed`] once a minute. It keeps trying the socket, at most 50 times a second. So a closed

@@ -145,7 +145,8 @@ async fn encrypted_services_work_on_a_socket_with_a_short_queue() -> Outcome {
     assert!(a.reachability().await?.is_healthy() && a.is_encrypted());
     assert_eq!(a.map().get("large").map(|it| it.len()), Some(1_000_000));
     assert!(b.metrics().counters.outgoing.failures.no_room > 0);
-    assert!((1150..=1200).contains(&hub.longest.load(Relaxed)));
+    let longest = hub.longest.load(Relaxed);
+    assert!((1150..=1200 + 32).contains(&longest), "{longest}");
     Ok(())
 }
 
