@@ -106,7 +106,7 @@ async fn members_announce_their_release_beside_their_tags() -> Result {
     until(|| a.member(b.id()).is_some_and(|it| it.tags().eq([("role", "web")]))).await;
     let member = a.member(b.id()).ok_or("it is listed")?;
     assert_eq!(member.release(), Some(env!("CARGO_PKG_VERSION")));
-    assert_eq!(member.capabilities().map(|all| all.len()), Some(15));
+    assert_eq!(member.capabilities().map(|all| all.len()), Some(16));
     Ok(())
 }
 

@@ -149,7 +149,7 @@ fn a_search_that_does_not_end_names_the_growing_field() {
             &["`state.incarnation` keeps growing", "`stress` and `simulate`"],
         );
     }
-    let large = super::push::push().nodes(4).restarts(0).in_flight(3);
+    let large = super::push::push().nodes(5).restarts(0).in_flight(3);
     let finite = large.limits(limits).explore().expect_err("it is too large");
     assert!(!has_parts(finite.to_string(), &["incomplete"]).contains("keeps growing"));
 }
