@@ -12,7 +12,8 @@ use crate::workloads::LOCAL;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// How long the members announce before the first measurement.
+/// How long the members announce before the first measurement, for each hundred members. A larger cluster takes
+/// longer to settle: 300 members send more bytes between zones during their first 12 s.
 const WARM_UP: Duration = Duration::from_secs(6);
 
 /// How long the announcements of a measurement may take to arrive.
@@ -122,7 +123,7 @@ impl Announcers {
             }
         }
         let mut announcers = Self { testbed, pace: SECOND, length: 100, service, size, turns: 0 };
-        announcers.run_for(WARM_UP);
+        announcers.run_for(WARM_UP * size.div_ceil(100) as u32);
         announcers
     }
 
