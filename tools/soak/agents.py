@@ -13,6 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import count
 from math import inf
 from pathlib import Path
 from typing import Any
@@ -37,6 +38,7 @@ class Run:
     """One process of a node."""
 
     node: int
+    address: str
     process: subprocess.Popen[bytes]
     started: float = field(default_factory=time.monotonic)
     peer: str = ""
@@ -82,6 +84,9 @@ class Agents(ABC):
         self.problems: list[str] = []
         self.former: list[Run] = []
         """Ended processes."""
+        self.addresses = [address(number) for number in range(size)]
+        """The address of each node. A node that is replaced gets a new one."""
+        self.unused = map(address, count(size))
         self.runs = [self._start(number) for number in range(size)]
         """The latest process of each node."""
 
@@ -96,7 +101,7 @@ class Agents(ABC):
     def _start(self, number: int) -> Run:
         seeds = [f"--join={address(seed)}" for seed in range(3) if seed != number]
         command, *options = self.command_line(number)
-        flags = ["run", "--events", f"--bind={address(number)}", *seeds, *options]
+        flags = ["run", "--events", f"--bind={self.addresses[number]}", *seeds, *options]
         with (self.folder / f"{number}.log").open("ab") as log:
             process = subprocess.Popen(
                 [command, *flags],
@@ -106,7 +111,7 @@ class Agents(ABC):
                 stderr=log,
                 env={**os.environ, "RUMORMILL_SOCKETS": str(self.folder)},
             )
-        run = Run(number, process)
+        run = Run(number, self.addresses[number], process)
         assert process.stdout
         self.handle(process.stdout.fileno(), lambda: self._read(run))
         return run
@@ -168,6 +173,11 @@ class Agents(ABC):
             self.former.append(run)
             self.runs[number] = self._start(number)
 
+    def replace(self, number: int) -> None:
+        """Starts a node that has ended at a new address."""
+        self.addresses[number] = next(self.unused)
+        self.go_on(number)
+
     def live(self) -> list[Run]:
         """The processes that run."""
         return [run for run in self.runs if run.stopped_by is None]
@@ -189,7 +199,7 @@ class Agents(ABC):
         """Writes a request to the control socket of a node."""
         client = socket.socket(socket.AF_UNIX)
         client.settimeout(30)
-        client.connect(str(self.folder / f"{address(run.node)}.sock"))
+        client.connect(str(self.folder / f"{run.address}.sock"))
         client.sendall(json.dumps(request).encode() + b"\n")
         return client
 

@@ -4,7 +4,10 @@ import signal
 from dataclasses import dataclass
 from random import Random
 
+REPLACEMENTS = "replacements"
+
 FAULTS = {
+    REPLACEMENTS: (signal.SIGKILL, 0.2, 20),
     "long pauses": (signal.SIGSTOP, 15, 40),
     "kills": (signal.SIGKILL, 0.2, 30),
     "leaves": (signal.SIGTERM, 3, 30),
@@ -28,7 +31,10 @@ class Fault:
 
 
 def faults(random: Random, nodes: int, seconds: float) -> list[Fault]:
-    """The kinds take turns. The first half of the nodes is only paused, to compare its memory."""
+    """The kinds take turns. The first half of the nodes is only paused, to compare its memory.
+
+    A replacement overlaps no other fault, since the new member may replace any failed member.
+    """
     found: list[Fault] = []
     free = [0.0] * nodes
     between = min(BETWEEN_FAULTS, seconds / 12)
@@ -38,8 +44,10 @@ def faults(random: Random, nodes: int, seconds: float) -> list[Fault]:
         by, least, most = FAULTS[kind]
         node = random.randrange(0 if by == signal.SIGSTOP else nodes // 2, nodes)
         end = begin + random.uniform(least, most)
-        if free[node] <= begin and end < seconds:
+        involved = range(nodes) if kind == REPLACEMENTS else [node]
+        if all(free[it] <= begin for it in involved) and end < seconds:
             found.append(Fault(kind, node, begin, end))
-            free[node] = end + BETWEEN_FAULTS
+            for it in involved:
+                free[it] = end + BETWEEN_FAULTS
         begin += random.uniform(0, 2 * between)
     return found

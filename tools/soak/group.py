@@ -48,7 +48,7 @@ class Group(Agents):
     def take(self, run: Run, event: dict[str, Any]) -> None:
         """Counts the event, and checks a message or a gap."""
         kind = event.get("change", event["event"])
-        source = self._origin(event) if kind in ("message", "missed") else None
+        source = self.origin(event) if kind in ("message", "missed") else None
         counted = "history" if source and not is_owed(run, source) else kind
         self.events[counted] += 1
         if counted not in BACKGROUND:
@@ -64,7 +64,7 @@ class Group(Agents):
         elif kind == "missed":
             self._take_missed(run, source, event)
 
-    def _origin(self, event: dict[str, Any]) -> Run | None:
+    def origin(self, event: dict[str, Any]) -> Run | None:
         """The process that has sent a message, unless that was a client."""
         return next((it for it in [*self.runs, *self.former] if it.peer == event["origin"]), None)
 
@@ -124,13 +124,16 @@ class Group(Agents):
     def mistakes(self, dead: Run) -> list[str]:
         """The wrong lists of live nodes, and the messages that they lack.
 
+        A replaced member is listed as `left` until it expires.
+
         A node must have the latest message of each origin within `HISTORY`. If that was killed,
         it must have the latest that another node has.
         """
         live, found = self.live(), []
         truth = {(run.peer, "alive") for run in live} | {(dead.peer, "failed")}
+        replaced = {(run.peer, "left") for run in self.former if run.address not in self.addresses}
         for run in live:
-            known = {(it["peer"], it["state"]) for it in self.ask(run)["members"]}
+            known = {(it["peer"], it["state"]) for it in self.ask(run)["members"]} - replaced
             if known != truth:
                 found.append(f"{run.peer} has a wrong member list: {known ^ truth}")
         for origin in [*self.runs, *self.former]:

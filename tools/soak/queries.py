@@ -6,7 +6,7 @@ from collections import Counter
 from random import Random
 from typing import Any
 
-from agents import Agents, Run, address
+from agents import Agents, Run
 from control import follow
 from service import Service, has_disk
 
@@ -46,7 +46,7 @@ class Queries(Service):
         choices: list[tuple[str, dict[str, Any], list[Run]]] = [
             ("to all", {}, ready),
             ("to a tag", {"tags": {"disk": "yes"}}, [it for it in ready if has_disk(it.node)]),
-            ("to a member", {"member": address(member.node)}, [member]),
+            ("to a member", {"member": member.address}, [member]),
         ]
         kind, selection, recipients = choices[self.count % len(choices)]
         self.count += 1
@@ -83,7 +83,7 @@ class Queries(Service):
         node = peer.partition("#")[0]
         self.seen["long replies" if len(text) > 1024 else "replies"] += 1
         self.answered.add(f"{node} {text.partition(' ')[0]}")
-        if reply["text"] != f"{node} {address(asker.node)} {text}":
+        if reply["text"] != f"{node} {asker.address} {text}":
             self.agents.problems.append(f"the reply to {text[:20]} is wrong: {reply!s:.200}")
 
     def mistakes(self) -> list[str]:

@@ -1,22 +1,59 @@
 """The cluster of the soak, whose nodes use all services."""
 
 import signal
+import time
+from collections import defaultdict
+from pathlib import Path
+from statistics import median
+from typing import Any
 
+from agents import Run
 from group import Group
 from service import has_disk
 
 MOST_MEMORY = 64 << 10
 """The bound of docs/operating.md on the peak of a process, in kB, without its map."""
 
+LINGER_MS = 100
+
+
+def lingers(node: int) -> bool:
+    """Whether the node's broadcasts and writes linger."""
+    return node % 2 == 1
+
 
 class Serving(Group):
-    """Each node has the handlers of the file `node.toml`, and some have a data directory."""
+    """Each node has the handlers of the file `node.toml`. Some linger, or have a data directory."""
+
+    def __init__(self, command: Path, folder: Path, size: int, options: list[str]) -> None:
+        self.delays: defaultdict[bool, list[float]] = defaultdict(list)
+        """The seconds that the messages took to node 0, by whether their origin lingers."""
+        super().__init__(command, folder, size, options)
 
     def command_line(self, number: int) -> list[str]:
-        """The common flags, and those of the data directory."""
-        disk = [f"--data-dir={self.folder / f'data-{number}'}", "--tag=disk=yes"]
+        """A node at a new address also has a new name, and an empty data directory."""
+        name = f"node-{self.addresses[number].rpartition(':')[2]}"
         line = [*super().command_line(number), f"--config={self.folder / 'node.toml'}"]
-        return line + disk if has_disk(number) else line
+        line += [f"--name={name}", "--replace-crashed"]
+        if has_disk(number):
+            line += [f"--data-dir={self.folder / name}", "--tag=disk=yes"]
+        if lingers(number):
+            line.append(f"--linger={LINGER_MS}ms")
+        return line
+
+    def take(self, run: Run, event: dict[str, Any]) -> None:
+        """Also notes the delay of a message."""
+        super().take(run, event)
+        if run.node == 0 and event["event"] == "message" and (origin := self.origin(event)):
+            delay = time.monotonic() - origin.sent[event["sequence"]]
+            self.delays[lingers(origin.node)].append(delay)
+
+    def check_delays(self) -> list[float]:
+        """Returns the median delay without and with lingering, in ms. They must differ."""
+        direct, lingering = (1000 * median(self.delays[it]) for it in (False, True))
+        if lingering < direct + LINGER_MS / 4:
+            self.problems.append(f"the delay is {direct:.0f} ms, and {lingering:.0f} with linger")
+        return [direct, lingering]
 
     def restart_all(self) -> None:
         """Kills all nodes before it starts any again."""

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a cluster under loss, kills, restarts and pauses, and then replays all of its datagrams.
+"""Runs a cluster under loss, kills, replacements and pauses, and then replays its datagrams.
 
     cargo build --release
     tools/soak/soak.py --minutes 60
@@ -31,7 +31,7 @@ from statistics import mean
 from typing import Any
 
 from agents import COMMAND, Run, enter_own_network
-from faults import BETWEEN_FAULTS, FAULTS, faults
+from faults import BETWEEN_FAULTS, FAULTS, REPLACEMENTS, faults
 from group import Group
 from leaks import Sample, Verdict, growth, judge
 from queries import HANDLER, Queries
@@ -85,7 +85,8 @@ def disturb(
     for fault in planned:
         by = FAULTS[fault.kind][0]
         plan.enterabs(begin + fault.begin, 0, group.stop, (fault.node, by))
-        plan.enterabs(begin + fault.end, 0, group.go_on, (fault.node,))
+        go_on = group.replace if fault.kind == REPLACEMENTS else group.go_on
+        plan.enterabs(begin + fault.end, 0, go_on, (fault.node,))
     for number in range(int(seconds / PAUSE)):
         node = random.randrange(len(group.runs))
         plan.enterabs(begin + number * PAUSE, 1, group.send, (node,))
@@ -175,6 +176,7 @@ def soak(group: Serving, recording: Recording | None, seed: int, seconds: float)
         group.handle(recording.socket.fileno(), recording.take)
     group.watch(5)
     fill(group)
+    group.delays.clear()
     writes = Writes(group, Random(seed))
     services = {
         "map": writes,
@@ -186,6 +188,7 @@ def soak(group: Serving, recording: Recording | None, seed: int, seconds: float)
         group.wait(lambda: [line for it in services.values() for line in it.mistakes()], 1)
 
     figures = endure(group, list(services.values()), Random(seed), seconds)
+    figures["delays_ms"] = group.check_delays()
 
     group.await_ready()
     check_services()
@@ -226,6 +229,7 @@ def table(of: dict[str, Any], size: int) -> str:
             if name in of
         },
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",
+        "median delay": "{:.0f} ms, and {:.0f} ms with linger".format(*of["delays_ms"]),
         "datagrams": f"{of.get('recorded', 0):,} recorded; {of['lost']:,} lost on purpose",
         "last change": f"{of['settled_after']:.1f} s after the last fault",
         "memory": f"{of['memory_mb']:.1f} MB per node",

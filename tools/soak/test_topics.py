@@ -4,13 +4,13 @@ import signal
 import unittest
 from unittest.mock import Mock
 
-from agents import Run
+from agents import Run, address
 from topics import STALL_TIMEOUT, may_await
 
 NOW = 1000
-OLD = Run(0, Mock(), started=0, ready=1)
-NEW = Run(1, Mock(), started=NOW - 4, ready=NOW - 2)
-PAUSED = Run(2, Mock(), started=0, stopped_by=signal.SIGSTOP, stopped=NOW - 6)
+OLD = Run(0, address(0), Mock(), started=0, ready=1)
+NEW = Run(1, address(1), Mock(), started=NOW - 4, ready=NOW - 2)
+PAUSED = Run(2, address(2), Mock(), started=0, stopped_by=signal.SIGSTOP, stopped=NOW - 6)
 
 
 class Refusals(unittest.TestCase):

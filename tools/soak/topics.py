@@ -8,7 +8,7 @@ from math import inf
 from random import Random
 from typing import Any
 
-from agents import RECOVERY, Agents, Run, address
+from agents import RECOVERY, Agents, Run
 from control import call, follow
 from service import Service
 from subscription import TOPICS, Stream, Subscription
@@ -121,7 +121,7 @@ class Topics(Service):
         def is_justified(error: str) -> bool:
             # Only a confirmed publication times out before the stall timeout.
             return bool(wanted) and any(
-                f"{address(member.node)} has not announced its subscriptions" in error
+                f"{member.address} has not announced its subscriptions" in error
                 for member in self.agents.runs
                 if may_await(run, member, publication.begin)
             )
