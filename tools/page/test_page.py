@@ -119,7 +119,10 @@ class PageTest(unittest.TestCase):
         self.shows("#health", "1 member has failed")
         self.assertEqual(self.errors, [])
 
-    def test_only_a_click_with_the_token_tests_the_links(self) -> None:
+        self.first.kill()
+        self.shows("#health", "The node does not answer")
+
+    def test_the_links_are_tested_only_on_request_with_the_token(self) -> None:
         token = self.enterContext(tempfile.NamedTemporaryFile("w"))
         token.write(TOKEN)
         token.flush()
@@ -132,12 +135,9 @@ class PageTest(unittest.TestCase):
         self.shows("#tested-at", "not tested yet")
 
         self.page.fill("#token", TOKEN)
-        self.page.click("#test")
+        self.page.press("#token", "Enter")
         self.shows("#conclusion", "all 2 members reach each other")
         expect(self.page.locator("#matrix .good")).to_have_count(2)
-
-        self.first.kill()
-        self.shows("#health", "The node does not answer")
 
     def test_keys_appear_as_text_and_are_filtered(self) -> None:
         self.page.goto(self.first.site)
