@@ -127,6 +127,12 @@ fn a_zone_catches_up_around_its_slow_relay() {
     assert_passes(7939);
 }
 
+/// In this seed, the founder restarts and forms a second cluster, while the last old member leaves.
+#[test]
+fn the_last_old_member_leaves_its_writes_to_a_second_cluster() {
+    assert_passes(9022);
+}
+
 /// In this seed, a node of a minority first marks its answers when the partition has just healed.
 #[test]
 fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {

@@ -200,3 +200,21 @@ fn a_zone_that_was_left_behind_fetches_few_copies_from_other_zones() {
     let copies = entering.map(|(_, bytes)| *bytes as f64).sum::<f64>() / (800 * LENGTH) as f64;
     assert!(copies < 3.0, "{copies} copies for five members");
 }
+
+#[test]
+fn a_leaving_node_stays_for_a_replica_that_lacks_the_latest_write_unawares() {
+    const LEAVER: usize = 2;
+    let mut testbed = local(3, 1);
+    testbed.run_for(10 * SECOND);
+    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    testbed.write(WRITER, [Write::put("key", "value")]);
+    assert!(testbed.run_until(SECOND, |it| keys(it, LEAVER) == 1));
+    testbed.run_for(SECOND / 100);
+    testbed.crash(WRITER);
+    testbed.impair(SLOW, Impairment::default());
+    assert_eq!((keys(&testbed, SLOW), testbed.endpoint(SLOW).map_freshness()), (0, Ok(())));
+
+    drain(&mut testbed, LEAVER);
+    assert!(testbed.run_until(30 * SECOND, |it| !it.is_running(LEAVER)));
+    assert_eq!(keys(&testbed, SLOW), 1);
+}

@@ -201,7 +201,7 @@ pub enum Request<P: Peer> {
     Leave {
         /// The members to survey.
         members: Vec<P>,
-        /// The writers that may have left a replica behind. This node may be one of them.
+        /// The writers whose writes a replica may lack without knowing it. This node may be one of them.
         writers: Vec<u128>,
         /// Whether any writer has been busy of late.
         follows_busy_writer: bool,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! when a node with a synchronised replica begins to leave
-//!   needed ← its count of each busy writer's writes
+//!   needed ← its count of the writes of each busy writer, and of the latest writer
 //!   survey the members, again and again: ask for their status and for these counts
 //! the node may leave once
 //!   a member that is not leaving is complete, and has the needed counts, or
@@ -33,7 +33,7 @@ const ASKED: usize = 32;
 pub(super) struct Survey<P: Peer> {
     /// The live members, each with its latest answer.
     replicas: BTreeMap<P, Option<ReplicaState>>,
-    /// The number of each busy writer's writes that this node had when the survey began.
+    /// The number of each surveyed writer's writes that this node had when the survey began.
     needed: BTreeMap<u128, u64>,
     /// The pairs of a member and a writer, such that the member has the needed writes.
     covered: BTreeSet<(P, u128)>,

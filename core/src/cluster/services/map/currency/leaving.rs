@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::CurrencyDriver;
-use super::writers::BusyWriters;
+use super::writers::RecentWriters;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
@@ -17,7 +17,7 @@ const LONGEST: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
 pub(crate) struct Leaving {
-    pub(crate) writers: BusyWriters,
+    pub(crate) writers: RecentWriters,
     /// When this node last learned of a busy writer, which may be the node itself.
     busy_at: Option<Duration>,
     /// When the node stops waiting regardless of progress.

@@ -1,5 +1,8 @@
-//! Remembers which other nodes have recently written a lot to the map. Only such a *busy* writer
-//! leaves a replica behind.
+//! Remembers the other nodes whose writes to the map a replica may lack without knowing it.
+//!
+//! - Only a *busy* writer, which has recently written a lot, leaves a replica behind.
+//! - A restarted founder and its joiners may have formed a second cluster. Their replicas then lack all
+//!   earlier writes, so the *latest* writer stands for all writers.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -11,25 +14,28 @@ use crate::protocols::map::Entry;
 const RECENT: usize = 8;
 
 #[derive(Default)]
-pub(crate) struct BusyWriters {
+pub(crate) struct RecentWriters {
     /// The bytes that have arrived from each writer in the current period of the map.
     volumes: BTreeMap<u128, u64>,
     /// The ids of the busy writers, the latest first.
-    recent: VecDeque<u128>,
+    busy: VecDeque<u128>,
+    /// The writer of the entry that has arrived last.
+    latest: Option<u128>,
 }
 
-impl BusyWriters {
+impl RecentWriters {
     pub(crate) fn on_entry(&mut self, view: &NodeView, entry: &Entry) {
         let writer = entry.dot().writer;
-        if self.recent.front() == Some(&writer) {
+        self.latest = Some(writer);
+        if self.busy.front() == Some(&writer) {
             return;
         }
         let volume = self.volumes.entry(writer).or_default();
         *volume += entry.size();
         if is_busy(view, *volume) {
-            self.recent.retain(|it| *it != writer);
-            self.recent.push_front(writer);
-            self.recent.truncate(RECENT);
+            self.busy.retain(|it| *it != writer);
+            self.busy.push_front(writer);
+            self.busy.truncate(RECENT);
         }
     }
 
@@ -37,7 +43,8 @@ impl BusyWriters {
         self.volumes.clear();
     }
 
+    /// The ids of these writers. An id may occur twice.
     pub(crate) fn ids(&self) -> impl Iterator<Item = u128> {
-        self.recent.iter().copied()
+        self.busy.iter().copied().chain(self.latest)
     }
 }
