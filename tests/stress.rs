@@ -127,6 +127,12 @@ fn a_zone_catches_up_around_its_slow_relay() {
     assert_passes(7939);
 }
 
+/// In this seed, a replica begins to lag while it fetches from another zone, and then turns to a slow member.
+#[test]
+fn a_lagging_replica_does_not_wait_for_answers_that_it_ignores() {
+    assert!(stress(&["--seed=7799", "--runs=1"]).ends_with("no violation in 1 run\n"));
+}
+
 /// In this seed, the founder restarts and forms a second cluster, while the last old member leaves.
 #[test]
 fn the_last_old_member_leaves_its_writes_to_a_second_cluster() {

@@ -11,7 +11,9 @@
 //!
 //! ```text
 //! on a poll that shows a gap, or a lasting lag behind a writer of another zone
-//!   if the source of the pass is late, or this node is second in its zone and finds no source then
+//!   if the pass is with another zone, and it is not this node's turn then
+//!     switch to the next member of the zone          ▷ The node ignores the answers of that pass
+//!   else if the source of the pass is late, or this node is second in its zone and finds no source then
 //!     if this node is first or second in its zone, or may fetch from the writer's zone then
 //!       switch to the writer, unless that is the late source
 //!     else switch to the next member of the zone
@@ -98,6 +100,10 @@ impl Sources {
             return None;
         }
         let source = map.source();
+        if source.is_some_and(|it| !self.may_fetch_from(view, it)) {
+            self.unanswered = 0;
+            return self.next_in_zone(view).map(Request::Switch);
+        }
         if !self.is_held_up(view, source) {
             return Some(Request::Compare(self.next_in_zone(view).unwrap_or(writer)));
         }
