@@ -248,14 +248,16 @@ impl ClusterSim<'_> {
             self.crash(pid);
             self.wait_until_off_route(pid, limit)?;
         }
-        let before = convergence::repair_bytes(&self.cluster);
         map::enqueue(
             &mut self.cluster,
             0,
             Writes { key: 1, count: 1, bytes: Some(4), confirmation: None },
         );
+        // While the write lingers, every replica lacks it, and may repair that further difference.
         let config = &self.cluster.scenario.config;
-        self.run_until(self.cluster.now + config.linger + config.gossip_interval)?;
+        self.run_until(self.cluster.now + config.linger)?;
+        let before = convergence::repair_bytes(&self.cluster);
+        self.run_until(self.cluster.now + config.gossip_interval)?;
         self.start_node(node, false)?;
         self.wait_for_agreement(limit)?;
         let cost = convergence::repair_bytes(&self.cluster) - before;
