@@ -17,6 +17,12 @@ use crate::stress::violation::{Verdict, ensure};
 /// The cluster must be available after this many probe intervals without faults, joins or departures.
 pub(crate) const QUIET: u32 = 120;
 
+/// A crash is declared within this many probe intervals, in the small clusters that replace their members.
+const DECLARATION: u32 = 15;
+
+/// On a faulty network, a new member may have to ask for this many probe intervals until a majority answers.
+const RETRIES: u32 = 5;
+
 #[derive(Default)]
 pub(crate) struct AvailabilityOracle {
     /// The processes that have left in order while all members were reachable, and when they have stopped.
@@ -64,13 +70,40 @@ impl AvailabilityOracle {
     /// Whether the running members can find each other, and are enough that they must be available.
     pub(crate) fn applies(&self, cluster: &Cluster<'_>) -> bool {
         let config = &cluster.scenario.config;
-        let size = if config.replace_crashed { self.most_running } else { self.names(cluster) };
+        let size = if config.replace_crashed { self.places(cluster) } else { self.names(cluster) };
         let size = size.max(config.expected_size.unwrap_or(0) as usize);
         let has_seeds = (0..cluster.scenario.seeds).all(|seed| cluster.running(seed).is_some());
         let is_one_cluster = !cluster.audiences.is_split
             && cluster.members().all(|pid| cluster.audiences.is_established(pid));
         let can_meet = (has_seeds || is_one_cluster) && !cluster.may_lock_out;
         2 * cluster.members().count() > size && can_meet && config.overlay.is_none()
+    }
+
+    /// Whether processes that were too short-lived to replace a member may have cost the cluster its majority.
+    pub(crate) fn is_outnumbered_by_crashes(&self, cluster: &Cluster<'_>) -> bool {
+        cluster.scenario.config.replace_crashed
+            && 2 * cluster.members().count() <= self.places(cluster)
+    }
+
+    /// The largest size that a cluster may have if its crashed members are replaced.
+    ///
+    /// Each process that has had no turn to replace a member adds to the size. So does one process that
+    /// has crashed before its predecessor's failure was declared. Later ones find that failure declared.
+    fn places(&self, cluster: &Cluster<'_>) -> usize {
+        let interval = cluster.scenario.config.probe_interval();
+        let members = || cluster.processes.iter().filter(|it| !it.is_client());
+        let has_had_no_turn = |it: &&Process| {
+            let Some(end) = it.stopped_at else { return false };
+            let retries = if cluster.audiences.is_calm(end) { 0 } else { RETRIES };
+            it.joined.is_none_or(|at| end < at + interval * retries)
+        };
+        let is_short_lived = |it: &Process| {
+            it.stopped_at.is_some_and(|end| end < it.clock.started + interval * DECLARATION)
+        };
+        let without_turn = members().filter(has_had_no_turn).count();
+        let is_replacement = |it: &&Process| !it.clock.started.is_zero();
+        let before_declaration = members().filter(is_replacement).any(is_short_lived);
+        self.most_running + without_turn + usize::from(before_declaration)
     }
 
     /// The number of names whose latest process has not left in order.

@@ -14,6 +14,8 @@
 
 use std::time::Duration;
 
+use rumormill_core::cluster::MemberState;
+
 use super::ClusterSim;
 use super::process::Pid;
 use super::workload::{broadcast, map, placement};
@@ -66,6 +68,9 @@ impl ClusterSim<'_> {
             self.start_node(node, false)?;
         }
         self.unchain_all();
+        if self.oracles.availability.is_outnumbered_by_crashes(&self.cluster) {
+            self.forget_failed()?;
+        }
         for process in &mut self.cluster.processes {
             process.time_per_message = Duration::ZERO;
             process.topics.resume(self.cluster.now);
@@ -104,6 +109,14 @@ impl ClusterSim<'_> {
         self.settle_placement(limit)?;
         self.converge(limit)?;
         self.wait_for_freshness(limit)
+    }
+
+    /// Lets node 0 forget the failed members, as the manual advises an operator to do.
+    fn forget_failed(&mut self) -> Verdict {
+        let Some(pid) = self.cluster.running(0) else { return Ok(()) };
+        let members = self.cluster.processes[pid].endpoint.members();
+        let mut failed = members.iter().filter(|it| it.state() == MemberState::Failed);
+        failed.try_for_each(|member| self.forget(pid, member.name()))
     }
 
     /// Gives each member the cluster's seeds, since a chain breaks at each node that has stopped.

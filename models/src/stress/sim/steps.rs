@@ -133,7 +133,10 @@ impl ClusterSim<'_> {
                 cluster.processes[pid].time_per_message = *time
             }
             (Action::RotateKey, Some(pid)) => self.rotate_key(pid),
-            (Action::Forget { other }, Some(pid)) => self.forget(pid, *other)?,
+            (Action::Forget { other }, Some(pid)) => {
+                let name = cluster.scenario.name(*other);
+                self.forget(pid, &name)?
+            }
         }
         Ok(())
     }
@@ -159,11 +162,9 @@ impl ClusterSim<'_> {
         }
     }
 
-    fn forget(&mut self, pid: Pid, node: usize) -> Verdict {
+    pub(super) fn forget(&mut self, pid: Pid, name: &str) -> Verdict {
         let process = &mut self.cluster.processes[pid];
-        let forgotten = process
-            .endpoint
-            .forget(process.clock.read(self.cluster.now), &self.cluster.scenario.name(node));
+        let forgotten = process.endpoint.forget(process.clock.read(self.cluster.now), name);
         if forgotten.is_ok() {
             self.cluster.knowledge.forget();
             let mut taken =
