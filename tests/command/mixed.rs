@@ -419,10 +419,8 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_l
         assert!(asked.out.contains("not supported by the release of old"), "{asked:?}");
     }
     let members = new[0].call(&["members"], "");
-    assert!(
-        members.contains("old  (earlier release; lacks forwarding, hosting, map, "),
-        "{members}"
-    );
+    let lacks = "old  (earlier release; lacks collecting, currency, forwarding, hosting, map, ";
+    assert!(members.contains(lacks), "{members}");
     new[1].node.wait_for_stderr("(old) lacks the capability `queries`");
     let log = old.node.end("TERM").err;
     assert!(!log.contains("WARN"), "{log}");
