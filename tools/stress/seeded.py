@@ -55,7 +55,7 @@ BUGS = {
         "cluster/services/map/writing/pacing.rs",
         "2 * late <= recipients",
         "false",
-        search=known(319),
+        search=known(479),
     ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/counts.rs",

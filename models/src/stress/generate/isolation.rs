@@ -27,7 +27,8 @@ impl Generator {
         let load = Load {
             rounds: ROUNDS,
             message: self.one_of(&[100, 5000, 5000, 20_000]),
-            value: self.one_of(&[100, 2000, 5000]),
+            // With values of up to 5 kB, shedding hides a writer that waits for the slowest member.
+            value: self.one_of(&[100, 2000, 5000, 20_000]),
             reply: self.one_of(&[100, 5000]),
         };
         let sender = self.node();
