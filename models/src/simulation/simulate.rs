@@ -65,9 +65,9 @@ pub use tally::Tally;
 
 use driver::{Driver, Due};
 pub(crate) use lockstep::Pace;
-pub(crate) use rng::{Source, part, seeded, source, unit};
+pub(crate) use rng::{Source, below, part, seeded, source, unit};
 #[cfg(feature = "stress")]
-pub(crate) use {event_queue::EventQueue, rng::below, slab::Slab};
+pub(crate) use {event_queue::EventQueue, slab::Slab};
 
 /// The number of units of simulated time in one *tick*, the unit in which protocols set their
 /// timers.
