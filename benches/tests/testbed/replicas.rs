@@ -154,6 +154,20 @@ fn the_last_complete_replica_also_stays_for_a_member_that_is_briefly_silent() {
 }
 
 #[test]
+fn the_last_complete_replica_reports_a_member_that_fails_while_it_catches_up() {
+    let mut testbed = write_beside_slow(local(3, 1));
+    drain(&mut testbed, WRITER);
+    drain(&mut testbed, 2);
+    testbed.run_for(10 * SECOND);
+    let slow = testbed.endpoint(SLOW).id();
+    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    assert!(testbed.run_until(60 * SECOND, |it| !it.is_running(2)));
+    assert!(keys(&testbed, SLOW) < KEYS);
+    let unflushed = testbed.endpoint(2).unflushed().unwrap_or_default();
+    assert!(unflushed.replicas.iter().map(|it| it.id()).eq([slow]));
+}
+
+#[test]
 fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
     let mut testbed = write_beside_slow(local(3, 1));
     // With a long queue, the link does not drop the announcements of the leaves. Without them, the

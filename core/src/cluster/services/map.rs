@@ -540,6 +540,7 @@ impl Service for MapService {
         self.confirmations.on_member(cx.view, id);
         self.routing.invalidate();
         self.polling.on_member(cx.view, id, self.writes());
+        self.leaving.on_member(cx.view, &self.currency, id);
         self.currency.on_member(cx, id);
         let mut has_hidden = false;
         for (key, is_live) in self.owners.update(cx.view, id) {

@@ -84,6 +84,11 @@ impl<P: Peer> Currency<P> {
         self.survey.is_some()
     }
 
+    /// Whether this leaving node has found another complete replica.
+    pub(crate) fn has_successor(&self) -> bool {
+        self.survey.as_ref().is_some_and(|it| it.successor().is_some())
+    }
+
     /// Whether the node can leave without taking the last complete replica with it.
     #[must_use]
     pub fn may_leave(&self) -> bool {

@@ -1,6 +1,8 @@
 //! Starts and ends the survey by which a leaving node looks for another complete replica.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use super::CurrencyDriver;
@@ -9,7 +11,8 @@ use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
 use crate::cluster::services::map::writing::pacing::answers_polls;
-use crate::cluster::{Capability, Member, Warning};
+use crate::cluster::view::NodeView;
+use crate::cluster::{Capability, Member, MemberState, Warning};
 use crate::protocols::currency::Request;
 
 /// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
@@ -22,6 +25,8 @@ pub(crate) struct Leaving {
     busy_at: Option<Duration>,
     /// When the node stops waiting regardless of progress.
     deadline: Option<Duration>,
+    /// The members that were declared failed while this node waited for them to catch up.
+    failed: BTreeSet<SocketPeer>,
     /// The members that were catching up when this node left with the last complete replica.
     pub(crate) incomplete: Vec<Member>,
 }
@@ -59,6 +64,16 @@ impl Leaving {
         self.end_by(view.now + LONGEST);
     }
 
+    /// Notes a member's change. Call this before the survey learns of the change.
+    pub(crate) fn on_member(&mut self, view: &NodeView, currency: &CurrencyDriver, id: SocketPeer) {
+        let has_failed = view.get(id).is_some_and(|it| it.state == MemberState::Failed);
+        if has_failed && currency.machine().dependents().contains(&id) {
+            self.failed.insert(id);
+        } else if view.is_live(id) {
+            self.failed.remove(&id);
+        }
+    }
+
     /// The members for which the node stays even beyond the timeout of its flush.
     pub(crate) fn awaited(&self, currency: &CurrencyDriver, now: Duration) -> Vec<SocketPeer> {
         let machine = currency.machine();
@@ -73,8 +88,9 @@ impl Leaving {
         currency: &mut CurrencyDriver,
         after_flush: bool,
     ) {
-        if after_flush {
-            for id in currency.machine().dependents() {
+        let failed = mem::take(&mut self.failed);
+        if after_flush && !currency.machine().has_successor() {
+            for id in currency.machine().dependents().into_iter().chain(failed) {
                 self.incomplete.push(cx.view.describe(id));
                 cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
             }
