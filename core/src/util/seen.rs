@@ -22,6 +22,7 @@
 //! arrive within `forget_after - 1` periods of the origin's last new message.
 
 use alloc::vec::Vec;
+use core::fmt;
 use core::hash::{BuildHasher, Hash, Hasher};
 
 use hashbrown::DefaultHashBuilder;
@@ -59,7 +60,7 @@ pub enum Refusal {
 }
 
 /// A duplicate filter: the set of received message [`Id`]s, in bounded memory.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "", try_from = "Unindexed<P>", into = "Unindexed<P>")]
 pub struct Seen<P: Peer> {
     memory: Memory,
@@ -229,6 +230,13 @@ impl<P: Peer> Hash for Seen<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.memory.hash(state);
         self.origins.hash(state);
+    }
+}
+
+impl<P: Peer> fmt::Debug for Seen<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { memory, origins, .. } = self;
+        f.debug_struct("Seen").field("memory", memory).field("origins", origins).finish()
     }
 }
 
