@@ -84,11 +84,11 @@ pub enum CheckError {
          or if its unbounded search gives up; then try a larger `in_flight`, or `sample`"
     )]
     NeverHeld(&'static str),
-    /// No run makes all requests, because the protocol's `has_room` keeps rejecting at least one of
-    /// them.
+    /// No run makes all requests. Either a `bound` ends the runs too early, or the protocol's
+    /// `has_room` keeps rejecting a request.
     #[error(
-        "no run makes all requests, because `has_room` stays false; remove the one that waits, \
-         or widen any `bound` or range of seeds"
+        "no run makes all requests; widen any `bound` or range of seeds, \
+         or remove the request for which the protocol's `has_room` stays false"
     )]
     NoRoom,
     /// Calls stay unanswered. `explore` and `sample` need one run in which all calls are answered.
