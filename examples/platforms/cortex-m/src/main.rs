@@ -20,7 +20,7 @@ use core::time::Duration;
 
 use rumormill::SocketPeer;
 use rumormill::cluster::map::Write;
-use rumormill::cluster::{Config, Endpoint, Event, Output, Requirement};
+use rumormill::cluster::{Config, Endpoint, EndpointBuilder, Event, Output, Requirement};
 use semihosting::{eprintln, process};
 
 use crate::epoch::Reservation;
@@ -37,20 +37,18 @@ fn main() -> ! {
     process::exit(result.is_err().into())
 }
 
-/// Starts the node. This is a separate function so that its large temporaries leave the stack.
-#[inline(never)]
-fn start(time: &mut Reservation) -> Result<Endpoint> {
-    let id = SocketPeer::new(setting(c"address")?, time.epoch);
+fn builder() -> Result<EndpointBuilder> {
     let mut config = Config::default();
     (config.memory_limit, config.skip_history) = (Some(heap::SIZE), true);
-    let builder =
-        Endpoint::builder().config(config).seeds([setting(c"seed")?]).keys(setting(c"group.key")?);
-    Ok(builder.start(id, &board::entropy()?, time.now()?)?)
+    Ok(Endpoint::builder().config(config).seeds([setting(c"seed")?]).keys(setting(c"group.key")?))
 }
 
 fn run() -> Result {
     let mut time = Reservation::begin()?;
-    let mut node = start(&mut time)?;
+    let id = SocketPeer::new(setting(c"address")?, time.epoch);
+    // The node stays inside the `Result`, since each move leaves another copy of it on the stack.
+    let mut started = builder()?.start(id, &board::entropy()?, time.now()?);
+    let node = started.as_mut().map_err(|error| error.to_string())?;
     // The node has not copied the map yet, so only the timestamp ranks this above the write of the last run.
     node.map_write(time.now()?, &Write::put("sensor/address", node.id().address().to_string()))?;
 
