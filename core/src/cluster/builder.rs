@@ -237,10 +237,51 @@ impl EndpointBuilder {
     /// # Errors
     /// If a setting or an address is invalid.
     pub fn start(
+        mut self,
+        id: SocketPeer,
+        entropy: &[u8; 32],
+        now: Duration,
+    ) -> Result<Endpoint, StartError> {
+        let Self { config, seeds, snapshot, predecessor, .. } = &mut self;
+        let seed_ids = || seeds.iter().copied().map(SocketPeer::contact);
+        if id.names_no_process() {
+            return Err(StartError::Identity(id));
+        } else if let Some(seed) = seed_ids().find(SocketPeer::is_nowhere) {
+            return Err(StartError::Seed(seed.address()));
+        } else if config.client && seeds.is_empty() {
+            return Err(StartError::NoSeed);
+        }
+        *snapshot = snapshot.take().map(|it| it.adopt_from(config.adopt_data_from.as_deref()));
+        let stored_label = snapshot.as_ref().and_then(|snapshot| snapshot.label.clone());
+        if let Some(label) = stored_label.filter(|label| *label != config.label) {
+            return Err(StartError::OtherCluster(label));
+        }
+        let members =
+            predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
+        let members = members.cloned().unwrap_or_default();
+        let warning = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
+        let system_time = Duration::from_millis(id.epoch().0);
+        let id = members.successor(id, &config.name);
+        let request = members.start((id, &config.name), seed_ids().collect());
+        // The endpoint stays inside the `Result`, since each move leaves a copy of it on the stack.
+        let mut assembled = self.assemble(id, entropy, now, system_time);
+        if let Ok(endpoint) = &mut assembled {
+            endpoint.start(request, warning);
+        }
+        assembled
+    }
+
+    /// Creates the parts of the node, which has not yet taken a step.
+    ///
+    /// This is never inlined, so that its temporaries leave a microcontroller's small stack before
+    /// the node runs.
+    #[inline(never)]
+    fn assemble(
         self,
         id: SocketPeer,
         entropy: &[u8; 32],
         now: Duration,
+        system_time: Duration,
     ) -> Result<Endpoint, StartError> {
         let Self {
             config,
@@ -253,30 +294,11 @@ impl EndpointBuilder {
             protocols,
             record_limit,
         } = self;
-        let seed_ids = || seeds.iter().copied().map(SocketPeer::contact);
-        if id.names_no_process() {
-            return Err(StartError::Identity(id));
-        } else if let Some(seed) = seed_ids().find(SocketPeer::is_nowhere) {
-            return Err(StartError::Seed(seed.address()));
-        } else if config.client && seeds.is_empty() {
-            return Err(StartError::NoSeed);
-        }
-        let snapshot = snapshot.map(|it| it.adopt_from(config.adopt_data_from.as_deref()));
-        let stored_label = snapshot.as_ref().and_then(|snapshot| snapshot.label.clone());
-        if let Some(label) = stored_label.filter(|label| *label != config.label) {
-            return Err(StartError::OtherCluster(label));
-        }
-        let members =
-            predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
-        let members = members.cloned().unwrap_or_default();
-        let warning = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
-        let system_time = Duration::from_millis(id.epoch().0);
-        let id = members.successor(id, &config.name);
         let mut node = config.node_with(
             config.announced_profile()?,
             config.streams_on_paths(),
             id,
-            seed_ids(),
+            seeds.into_iter().map(SocketPeer::contact),
         );
         // A trace shows each delivered message as a notice of its own, unless memory is short.
         node.protocol.delivery.streams.delivers_batches =
@@ -317,7 +339,6 @@ impl EndpointBuilder {
         }
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
-        let start = members.start((id, &config.name), seed_ids().collect());
         let skipped = predecessor.as_ref().map(|it| it.skipped.clone());
         let (former_id, duplicates) = predecessor.map(|it| (it.id, it.duplicates)).unzip();
         let writer = erasing_stack(|| writer(id, entropy));
@@ -336,12 +357,7 @@ impl EndpointBuilder {
         );
         let hosting = protocols.start(&view, rng_seed)?;
         let services = Services::new(&view, broadcast, map, hosting, rng_seed.rotate_left(52));
-        let mut endpoint =
-            Endpoint::new(view, host, lifecycle, (roll_call, turnover), transport, services, start);
-        if let Some(warning) = warning {
-            endpoint.warn(warning);
-        }
-        Ok(endpoint)
+        Ok(Endpoint::new(view, host, lifecycle, roll_call, turnover, transport, services))
     }
 }
 

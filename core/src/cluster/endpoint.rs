@@ -131,15 +131,14 @@ impl Endpoint {
         view: NodeView,
         host: Host<Standard<SocketPeer>>,
         lifecycle: Lifecycle,
-        (roll_call, turnover): (RollCall, Turnover),
+        roll_call: RollCall,
+        turnover: Turnover,
         transport: Transport,
         services: Services,
-        start: lifecycle::Request<SocketPeer>,
     ) -> Self {
         let now = view.now;
         let events = EventSink::new(view.config.budget());
-        let metrics = Metrics::default();
-        let mut endpoint = Self {
+        Self {
             view,
             host,
             lifecycle,
@@ -148,31 +147,37 @@ impl Endpoint {
             transport,
             services,
             events,
-            metrics,
+            metrics: Metrics::default(),
             outputs: RoundRobin::default(),
             unanswered: Unanswered::default(),
             time_check: TimeCheck::new(now),
             epoch_check: EpochCheck::default(),
             next_review: now,
-        };
-        if let Some(budget) = endpoint.host.budget() {
-            endpoint.recordable().for_each(|(section, machine)| machine.record(section, &budget));
         }
-        endpoint.step_machine(crate::Event::Start);
-        endpoint.set_key_storage(Storage::Application);
-        let (services, cx) = &mut endpoint.parts();
-        services.map.start(cx);
-        endpoint.request_lifecycle(start);
-        // Run the initial housekeeping, except for the map. The map's housekeeping depends on
-        // whether the node has seeds, and the caller may still add seeds before the first timeout.
-        endpoint.view.review(&mut endpoint.events);
-        let (services, cx) = &mut endpoint.parts();
-        services.broadcast.review(cx);
-        endpoint
     }
 
-    pub(super) fn warn(&mut self, warning: super::Warning) {
-        self.events.warn(warning);
+    /// Takes the first steps of a new node, and reports the builder's `warning`.
+    pub(super) fn start(
+        &mut self,
+        request: lifecycle::Request<SocketPeer>,
+        warning: Option<super::Warning>,
+    ) {
+        if let Some(budget) = self.host.budget() {
+            self.recordable().for_each(|(section, machine)| machine.record(section, &budget));
+        }
+        self.step_machine(crate::Event::Start);
+        self.set_key_storage(Storage::Application);
+        let (services, cx) = &mut self.parts();
+        services.map.start(cx);
+        self.request_lifecycle(request);
+        // Run the initial housekeeping, except for the map. The map's housekeeping depends on
+        // whether the node has seeds, and the caller may still add seeds before the first timeout.
+        self.view.review(&mut self.events);
+        let (services, cx) = &mut self.parts();
+        services.broadcast.review(cx);
+        if let Some(warning) = warning {
+            self.events.warn(warning);
+        }
     }
 
     /// The identity of this node.

@@ -20,7 +20,7 @@ use core::time::Duration;
 
 use rumormill::SocketPeer;
 use rumormill::cluster::map::Write;
-use rumormill::cluster::{Config, Endpoint, EndpointBuilder, Event, Output, Requirement};
+use rumormill::cluster::{Config, Endpoint, Event, Output, Requirement};
 use semihosting::{eprintln, process};
 
 use crate::epoch::Reservation;
@@ -37,18 +37,20 @@ fn main() -> ! {
     process::exit(result.is_err().into())
 }
 
-fn builder() -> Result<EndpointBuilder> {
+/// Starts the node. This is a separate function so that its large temporaries leave the stack.
+#[inline(never)]
+fn start(time: &mut Reservation) -> Result<Endpoint> {
+    let id = SocketPeer::new(setting(c"address")?, time.epoch);
     let mut config = Config::default();
     (config.memory_limit, config.skip_history) = (Some(heap::SIZE), true);
-    Ok(Endpoint::builder().config(config).seeds([setting(c"seed")?]).keys(setting(c"group.key")?))
+    let builder =
+        Endpoint::builder().config(config).seeds([setting(c"seed")?]).keys(setting(c"group.key")?);
+    Ok(builder.start(id, &board::entropy()?, time.now()?)?)
 }
 
 fn run() -> Result {
     let mut time = Reservation::begin()?;
-    let id = SocketPeer::new(setting(c"address")?, time.epoch);
-    // The node stays inside the `Result`, since each move leaves another copy of it on the stack.
-    let mut started = builder()?.start(id, &board::entropy()?, time.now()?);
-    let node = started.as_mut().map_err(|error| error.to_string())?;
+    let mut node = start(&mut time)?;
     // The node has not copied the map yet, so only the timestamp ranks this above the write of the last run.
     node.map_write(time.now()?, &Write::put("sensor/address", node.id().address().to_string()))?;
 
