@@ -2,7 +2,7 @@
 """Upgrades ten nodes one at a time and rolls them back, and turns encryption on and off.
 
     cargo build --release
-    tools/released/build fbeed2e3
+    tools/released/build a8e53bac
     tools/soak/upgrade.py [SCENARIO...]
 
 Messages flow all the time. Each process must print every message once that was accepted while it
@@ -24,7 +24,7 @@ from pathlib import Path
 from agents import COMMAND, enter_own_network
 from rolling import Rolling, Setup, version
 
-RELEASED = Path(__file__).parents[2] / "target/released/fbeed2e3/rumormill"
+RELEASED = Path(__file__).parents[2] / "target/released/a8e53bac/rumormill"
 
 MODES = ("allow", "prefer", "require", "prefer", "allow")
 
@@ -86,7 +86,7 @@ def main() -> int:
         if name not in SCENARIOS:
             parser.error(f"there is no scenario {name}")
         if SCENARIOS[name][0].is_released and not chosen.released.is_file():
-            parser.error(f"{chosen.released} is missing; run tools/released/build fbeed2e3")
+            parser.error(f"{chosen.released} is missing; run tools/released/build a8e53bac")
         if SCENARIOS[name][0].is_released and version(chosen.released) == version(chosen.command):
             parser.error("both commands have the same version")
     enter_own_network()
