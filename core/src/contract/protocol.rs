@@ -21,6 +21,20 @@ use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 /// A handler acts through the [`Context`]. It must be deterministic: what it does may depend only
 /// on the state, the event and the random draws. It must also be symmetric: it must not depend on
 /// the order of peers, nor prefer one peer by its value.
+///
+/// An author needs only the five handlers: [`on_start`](Self::on_start),
+/// [`on_message`](Self::on_message), [`on_timer`](Self::on_timer), [`on_request`](Self::on_request)
+/// and [`on_neighbor`](Self::on_neighbor). Only `on_message` is required; the other handlers do
+/// nothing by default.
+///
+/// The other eight methods are optional hooks for drivers, and most protocols keep their defaults:
+///
+/// | the driver's concern | hooks |
+/// |---|---|
+/// | flow control | [`has_room`](Self::has_room), [`is_reliable`](Self::is_reliable), [`backpressure`](Self::backpressure) |
+/// | confirmed sends | [`is_joining`](Self::is_joining), [`uncertainty`](Self::uncertainty) |
+/// | shutdown | [`is_flushed`](Self::is_flushed), [`is_leave`](Self::is_leave) |
+/// | diagnostics | [`exceeded_limit`](Self::exceeded_limit) |
 pub trait Protocol<P: Peer>:
     Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static
 {

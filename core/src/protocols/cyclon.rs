@@ -86,7 +86,7 @@ pub struct Cyclon<P: Peer> {
     exchange: Option<Exchange<P>>,
 }
 
-/// The settings of CYCLON.
+/// The settings of CYCLON. [`Settings::keeping`] returns the defaults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// How the partner is chosen.
@@ -100,6 +100,30 @@ pub struct Settings {
     /// Sequence numbers wrap around after this many exchanges. A very late reply can thus be
     /// mistaken for a current one, if both the number and the partner match.
     pub numbers: NonZeroU16,
+}
+
+impl Settings {
+    /// The default settings for a view of `view` neighbours, with one shuffle in each `period`. A
+    /// period must be several round trips long; line 1 of Algorithm 8 uses 60 seconds.
+    ///
+    /// The listing gives no value for `ℓ`, and has no ages. So all of these values are our choice:
+    ///
+    /// | setting | value | reason |
+    /// |---|---|---|
+    /// | `mode` | [`Mode::Enhanced`] | It spreads the links more evenly over the nodes than basic shuffling does. |
+    /// | `length` | `view` / 2, from 1 to 8 | While half of the view is on offer, the other half can serve the shuffles of other nodes. The limit keeps messages small. |
+    /// | `max_age` | 255 | Ages tell the entries apart for as long as possible. |
+    /// | `numbers` | 65,535 | A late reply is unlikely to match a newer exchange. |
+    #[must_use]
+    pub fn keeping(view: u32, period: Ticks) -> Self {
+        Self {
+            mode: Mode::Enhanced,
+            length: (view / 2).clamp(1, 8) as u8,
+            period,
+            max_age: u8::MAX,
+            numbers: NonZeroU16::MAX,
+        }
+    }
 }
 
 /// How a node chooses its partner.

@@ -85,7 +85,7 @@ pub struct NeighborManagement<P: Peer> {
     asked: Vec<P>,
 }
 
-/// The settings of neighbour management.
+/// The settings of neighbour management. [`Settings::keeping`] returns the defaults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The ping interval. It must be longer than a round trip.
@@ -102,6 +102,33 @@ pub struct Settings {
     pub watchers: u16,
     /// The maximum number of former neighbours that are remembered.
     pub acquaintances: u16,
+}
+
+impl Settings {
+    /// The default settings for a view of `view` neighbours, which are pinged in each `period`. A
+    /// period must be several round trips long.
+    ///
+    /// The paper gives no values for `∆` and `TIMEOUT`, so all of these are our choice:
+    ///
+    /// | setting | value | reason |
+    /// |---|---|---|
+    /// | `patience` | 3 | Two lost pings in a row do not remove a live neighbour. |
+    /// | `degree` | `view` | The view is kept full. |
+    /// | `searches` | `view`, at most 8 | A newcomer does not flood the cluster, and can still fill a view of twenty in three periods. |
+    /// | `watchers` | 4 × `view` | About `view` peers ping a node at any moment. Each ping is remembered for three periods, during which shuffles replace some of those peers. |
+    /// | `acquaintances` | `view` | A node remembers its former neighbours even if an attacker replaces its whole view. |
+    #[must_use]
+    pub fn keeping(view: u32, period: Ticks) -> Self {
+        let slots = u16::try_from(view).unwrap_or(u16::MAX);
+        Self {
+            period,
+            patience: 3,
+            degree: view,
+            searches: view.min(8) as u8,
+            watchers: slots.saturating_mul(4),
+            acquaintances: slots,
+        }
+    }
 }
 
 /// A peer, and for how many periods it has been silent.

@@ -72,7 +72,8 @@ pub struct RandomWalk<P: Peer> {
     taken: VecDeque<(P, Hop<P>, bool)>,
 }
 
-/// The limits of walks. All nodes of a cluster use the same settings.
+/// The limits of walks. All nodes of a cluster use the same settings. [`Settings::every`] returns
+/// the defaults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The default number of hops; at least 1.
@@ -97,6 +98,41 @@ pub struct Settings {
     pub path: u8,
     /// The modulus of an origin's sequence numbers. It must be greater than `started`.
     pub numbers: NonZeroU16,
+}
+
+impl Settings {
+    /// The default settings, with `period` between two retransmissions of a hop. A period must be
+    /// longer than a round trip.
+    ///
+    /// The paper records the path, leaves the distance to the caller, and has no limits. So all of
+    /// these values are our choice:
+    ///
+    /// | setting | value | reason |
+    /// |---|---|---|
+    /// | `distance` | 8 | Among a million nodes with twenty random neighbours each, the typical distance is only ln 10⁶ / ln 20 = 4.6 hops. |
+    /// | `max_distance` | 64 | A caller can ask for longer walks, but a forged walk causes little work. |
+    /// | `retries` | 1 | A single lost message does not change the walk's course. |
+    /// | `detours` | 2 | A hop survives two failed neighbours. |
+    /// | `patience` | 32 | Each of the 8 hops has time for a retransmission and a detour. |
+    /// | `started` | 16 | By default, neighbour management needs up to 8 walks. As many remain for other callers. |
+    /// | `carried` | 64 | A node can carry its own walks, and three times as many of other nodes. |
+    /// | `path` | [`MAX_PATH`] | As much of the path is recorded as fits into a datagram. |
+    /// | `numbers` | 65,535 | A late report is unlikely to match a newer walk. |
+    #[must_use]
+    pub fn every(period: Ticks) -> Self {
+        Self {
+            distance: 8,
+            max_distance: 64,
+            period,
+            retries: 1,
+            detours: 2,
+            patience: 32,
+            started: 16,
+            carried: 64,
+            path: MAX_PATH as u8,
+            numbers: NonZeroU16::MAX,
+        }
+    }
 }
 
 /// Starts a walk.

@@ -47,7 +47,7 @@ pub struct RenyiErdos<P: Peer> {
     received: Seen<P>,
 }
 
-/// The settings of a broadcasting node.
+/// The settings of a broadcasting node. [`Settings::every`] returns the defaults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The `c` in `ln N + c`, in 64ths of a peer. It may be negative.
@@ -58,6 +58,26 @@ pub struct Settings {
     pub period: Ticks,
     /// The longest payload that may be broadcast, in bytes.
     pub max_payload: u32,
+}
+
+impl Settings {
+    /// The default settings, with a duplicate filter that ages in each `period`. A period must be
+    /// several round trips long.
+    ///
+    /// The paper has no margin and no limits, so all of these are our choice:
+    ///
+    /// | setting | value | reason |
+    /// |---|---|---|
+    /// | `margin` | 4 peers | A message reaches all nodes with a probability of 98 %, under the [assumptions](self) of the formula `exp(-exp(-c))`. |
+    /// | `memory.origins` | 10,000 | Each node of a cluster of that size can broadcast. |
+    /// | `memory.forget_after` | 60 | A restarted node is a new origin, so a full filter must forget old ones. A broadcast ends long before 60 periods have passed. |
+    /// | `max_payload` | 1,024 | The payload and its headers fit into a datagram of the default size. |
+    #[must_use]
+    pub fn every(period: Ticks) -> Self {
+        let margin = 4 * Fanout::ONE as i16;
+        let memory = Memory { origins: 10_000, forget_after: Some(60) };
+        Self { margin, memory, period, max_payload: 1024 }
+    }
 }
 
 /// The requests of the application, or of another layer.

@@ -17,7 +17,6 @@
 //! neighbours are replaced.
 
 use alloc::vec::Vec;
-use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
@@ -50,64 +49,21 @@ pub struct Settings {
     pub shuffle: cyclon::Settings,
 }
 
-/// The length of a walk that searches for a neighbour.
-///
-/// This exceeds the typical distance between two nodes in a random graph of a million nodes with
-/// twenty neighbours each, which is ln 1e6 / ln 20 = 4.6 hops.
-const DISTANCE: u8 = 8;
-
 impl Settings {
     /// Returns the settings for a view of `view` neighbours. In each `period`, a node pings all of
     /// them and shuffles with one. A period must be several round trips long.
     #[must_use]
     pub fn keeping(view: u32, period: Ticks) -> Self {
         let often = Ticks((period.0 / 4).max(1));
-        let numbers = NonZeroU16::MAX;
+        let walk = random_walk::Settings { path: 0, ..random_walk::Settings::every(often) };
         Self {
-            neighbors: neighbor_management::Settings {
-                period,
-                patience: 3,
-                degree: view,
-                searches: u8::try_from(view).unwrap_or(u8::MAX).min(MOST_SEARCHES),
-                watchers: u16::try_from(WATCHERS * u64::from(view)).unwrap_or(u16::MAX),
-                acquaintances: u16::try_from(view).unwrap_or(u16::MAX),
-            },
-            walk: random_walk::Settings {
-                distance: DISTANCE,
-                max_distance: 8 * DISTANCE,
-                period: often,
-                retries: 1,
-                detours: 2,
-                patience: 4 * DISTANCE,
-                started: 2 * MOST_SEARCHES,
-                carried: 64,
-                path: 0,
-                numbers,
-            },
-            adoption: adoption::Settings { period: often, patience: 4, asked: 2 * MOST_SEARCHES },
-            shuffle: cyclon::Settings {
-                mode: cyclon::Mode::Enhanced,
-                length: (view / 2).clamp(1, 8) as u8,
-                period,
-                max_age: u8::MAX,
-                numbers,
-            },
+            neighbors: neighbor_management::Settings::keeping(view, period),
+            adoption: adoption::Settings { period: often, patience: 4, asked: walk.started },
+            walk,
+            shuffle: cyclon::Settings::keeping(view, period),
         }
     }
 }
-
-/// A node remembers up to `WATCHERS * view` peers that have recently pinged it.
-///
-/// Here `view` is the number of neighbours per node. So at any moment, about `view` peers have a
-/// given node as a neighbour and ping it. More room is needed because each ping is remembered for
-/// three periods, during which shuffles replace some of those peers.
-const WATCHERS: u64 = 4;
-
-/// The maximum number of searches for neighbours at the same time, so that a newcomer does not
-/// flood the cluster.
-///
-/// At this rate, a view of twenty fills within three periods.
-const MOST_SEARCHES: u8 = 8;
 
 /// What the layers report.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

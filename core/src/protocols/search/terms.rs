@@ -15,7 +15,8 @@ use crate::protocols::search::message::{MAX_QUERY, MAX_RESULTS, Way};
 use crate::rumor::Id;
 use crate::{Peer, Ticks};
 
-/// The limits of searches. All nodes of a cluster use the same settings.
+/// The limits of searches. All nodes of a cluster use the same settings. [`Settings::over`] returns
+/// the defaults.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The length of a period.
@@ -87,6 +88,10 @@ impl Settings {
     ///
     /// The limits are large enough for every neighbour to send queries at the full rate limit, and
     /// for all results of a query to pass through this node.
+    ///
+    /// The paper has no limits, so all of them are our choice. They admit the paper's own search,
+    /// [`Mode::GNUTELLA`], as well as floods with a TTL and a fanout of up to 16, and walks of up to
+    /// 32 hops. A query is remembered for 8 periods, in which such a walk can end and return its hit.
     #[must_use]
     pub fn over(view: u32, period: Ticks) -> Self {
         let periods = u32::from(QUERY_LIFETIME) + 1;
@@ -142,6 +147,9 @@ pub enum Mode {
 }
 
 impl Mode {
+    /// The search of Algorithm 7 in the paper: a flood with "a degree and a diameter of 7".
+    pub const GNUTELLA: Self = Self::Flood { ttl: 7, degree: 7 };
+
     /// The TTL for attempt number `ring`, counted from 0, or `None` if there is no such attempt.
     /// Only an expanding-ring search makes more than one attempt.
     #[must_use]
