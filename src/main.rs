@@ -73,6 +73,7 @@ mod tests {
         include_str!("../tests/released/v0_1_3/flags.txt"),
         include_str!("../tests/released/v0_1_4/flags.txt"),
         include_str!("../tests/released/v0_1_5/flags.txt"),
+        include_str!("../tests/released/v0_1_6/flags.txt"),
     );
 
     #[test]

@@ -20,7 +20,8 @@ const FIELDS: &str = concat!(
     include_str!("v0_1_2/fields.txt"),
     include_str!("v0_1_3/fields.txt"),
     include_str!("v0_1_4/fields.txt"),
-    include_str!("v0_1_5/fields.txt")
+    include_str!("v0_1_5/fields.txt"),
+    include_str!("v0_1_6/fields.txt")
 );
 
 /// Adds the path and the type of a value, and of all that is in it; `null` has no type.
