@@ -10,6 +10,7 @@ mod common;
 mod conflicts;
 mod counting;
 mod cyclon;
+mod defaults;
 mod driver;
 mod golden;
 mod handover;
