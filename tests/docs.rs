@@ -196,6 +196,35 @@ fn every_page_of_the_manual_is_in_its_index() {
 }
 
 #[test]
+fn every_example_is_in_its_index() {
+    let folder = root().join("examples");
+    let index = folder.join("README.md");
+    let links = Page::read(&index).links;
+    let entries = fs::read_dir(&folder).expect("a directory");
+    let names = entries.map(|entry| entry.expect("an entry").file_name());
+    let visible = names.filter(|name| !name.as_encoded_bytes().starts_with(b"."));
+    let manifest = include_str!("../Cargo.toml").lines();
+    let nested = manifest.filter_map(|line| line.strip_prefix("path = \"examples/"));
+    let nested = nested.map(|path| path.trim_end_matches('"').into());
+    for example in visible.chain(nested).filter(|name| name != "README.md") {
+        let is_listed = links.iter().any(|link| Path::new(link).starts_with(&example));
+        assert!(is_listed, "add {} to {}", example.display(), index.display());
+    }
+}
+
+#[test]
+fn the_index_of_benchmarks_says_of_each_whether_it_uses_criterion() {
+    let index = fs::read_to_string(root().join("benches/README.md")).expect("a page");
+    for path in files(&root().join("benches/benches")) {
+        let name = path.file_stem().expect("a name").display();
+        let source = fs::read_to_string(&path).expect("a benchmark");
+        let criterion = if source.contains("criterion_main!") { "yes" } else { "no" };
+        let row = format!("| [`{name}`](benches/{name}.rs) | {criterion} |");
+        assert!(index.contains(&row), "benches/README.md needs a row that begins with {row}");
+    }
+}
+
+#[test]
 fn every_pool_names_tests_that_exist() {
     let mut missing = BTreeSet::new();
     let lines = include_str!("../docs/appendix/pools.md").lines();
