@@ -5,6 +5,7 @@ mod clocks;
 mod damage;
 mod failures;
 mod history;
+mod hosted_order;
 mod mail;
 #[cfg(feature = "encryption")]
 mod memory;
