@@ -8,7 +8,7 @@
 //! machine that runs on sockets.
 //!
 //! - [`explore`] visits every reachable state of a world, and checks safety and liveness.
-//! - [`stateright`] cross-checks the same world with an independent model checker.
+//! - [`stateright`] hands a world, or a node as an actor, to an independent model checker.
 //! - [`random`] checks the same properties in random runs of larger worlds, and shrinks failures.
 //! - An [`Execution`](world::Execution) prints a counterexample or witness, and saves it as a trace.
 //! - [`exact`] computes probabilities and expected values.

@@ -1,4 +1,4 @@
-//! [`ClusterCheck::browse`]: serves the model of a check in stateright's explorer.
+//! Hands the model of a check to stateright: to its checker, or to its explorer in a browser.
 
 use std::convert::Infallible;
 use std::io::{self, Write};
@@ -7,16 +7,30 @@ use std::net::{Ipv4Addr, TcpListener};
 use rumormill_core::Protocol;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
-use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
-use super::{CheckError, ClusterCheck, within};
+use super::model::{FIRST_OWN, HostedProperty, HostedWorld, IS_LINEARIZABLE, cluster};
+use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Property;
 use crate::explore::PropertyKind::Sometimes;
 use crate::random::count;
-use crate::stateright::{ErasedModel, MAX_ASKED};
+use crate::stateright::ErasedModel;
 use crate::world::hosted::Hosting;
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// The model of [`explore`](Self::explore) as a stateright `Model`. Its network holds
+    /// [`in_flight`](Self::in_flight) messages, or else two.
+    ///
+    /// Stateright decides `always`, `sometimes` and `linearizable`. As in `explore`, the protocol must also
+    /// keep the rules of hosting, and some run must make all requests and answer all calls. The liveness
+    /// properties need fairness, so [`undecided`](ErasedModel::undecided) lists them.
+    ///
+    /// # Errors
+    /// When a setting is invalid.
+    #[doc(alias("checker", "model"))]
+    pub fn stateright_model(&self) -> Result<ErasedModel, CheckError> {
+        Ok(ErasedModel::of(&self.stateright_world()?, self.checked_properties()))
+    }
+
     /// Serves stateright's explorer on this port of 127.0.0.1, until the process exits. Prints the
     /// page's address to standard error. Port 0 chooses a free port.
     ///
@@ -26,24 +40,49 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// not decide liveness.
     ///
     /// # Errors
-    /// When the port cannot be bound, or a setting is invalid. The explorer takes up to 14 properties.
+    /// When the port cannot be bound, or a setting is invalid.
     #[doc(alias("serve", "explorer"))]
     pub fn browse(&self, port: u16) -> Result<Infallible, CheckError> {
-        let hosting = self.model_settings()?;
-        within("the number of properties", self.properties.len(), 0..=MAX_ASKED - 2)?;
-        let in_flight = hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
-        let world = self.world(Hosting { in_flight: Some(in_flight), ..hosting })?;
+        let world = self.stateright_world()?;
         // Try the port first, because stateright would panic.
         let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
             .and_then(|it| it.local_addr())
             .map_err(|error| CheckError::Serve(error.kind()))?;
-        let messages = count(in_flight as u64, "message");
+        let messages = count(self.stateright_in_flight() as u64, "message");
         let _a_closed_terminal_is_no_failure = writeln!(
             io::stderr(),
             "Open http://{address} to explore runs with up to {messages} in flight. Ctrl-C stops the server."
         );
         ErasedModel::of(&world, self.shown_properties()).served(address);
         Err(CheckError::Serve(io::ErrorKind::ConnectionAborted))
+    }
+
+    fn stateright_in_flight(&self) -> usize {
+        self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT)
+    }
+
+    fn stateright_world(&self) -> Result<HostedWorld<X>, CheckError> {
+        let in_flight = Some(self.stateright_in_flight());
+        self.world(Hosting { in_flight, ..self.model_settings()? })
+    }
+
+    /// The properties on which a check's result depends.
+    fn checked_properties(&self) -> Vec<HostedProperty<X>> {
+        let mut checked = self.graph_properties();
+        // Each bound has an invariant and a `sometimes`. The latter are equivalent and share their name,
+        // so only the first is kept.
+        let of_bounds = self.bounds.len() + usize::from(!self.bounds.is_empty());
+        checked.truncate(FIRST_OWN + self.properties.len() + of_bounds);
+        // A graph has only placeholders for the properties that assume random scheduling.
+        for (index, own) in (FIRST_OWN..).zip(self.guarded_properties()) {
+            if own.is_random {
+                checked[index] = own.into_property(cluster);
+            }
+        }
+        if self.calls.specification.is_none() {
+            checked.remove(IS_LINEARIZABLE);
+        }
+        checked
     }
 
     /// The built-in invariants that apply, and the user's properties. A liveness property appears

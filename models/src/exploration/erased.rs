@@ -13,6 +13,7 @@ use crate::diagram::draw_svg;
 use crate::explore::{Exploration, ExploreError, Limits, Progress, Query, Verdict, search};
 use crate::property::{Property, PropertyInfo};
 use crate::space::Space;
+use crate::stateright::Errors;
 use crate::world::{
     Application, Engine, ExecutionError, Predicate, RenderedExecution, Setting, Tests, World,
     WorldError,
@@ -29,6 +30,8 @@ pub struct ErasedModel {
     properties: Arc<[PropertyInfo]>,
     /// The predicates of the properties, in the same order.
     tests: Tests,
+    /// The errors that stateright has met.
+    errors: Errors,
 }
 
 impl ErasedModel {
@@ -51,7 +54,7 @@ impl ErasedModel {
     ) -> Self {
         let infos = PropertyInfo::by(&properties).into();
         let tests = World::tests(properties.into_iter().map(|property| property.holds));
-        Self { engine: world.engine().clone(), properties: infos, tests }
+        Self { engine: world.engine().clone(), properties: infos, tests, errors: Errors::default() }
     }
 
     /// Like [`of`](Self::of), for shared properties.
@@ -68,6 +71,7 @@ impl ErasedModel {
             engine: world.engine().clone(),
             properties: PropertyInfo::by(properties).into(),
             tests,
+            errors: Errors::default(),
         }
     }
 
@@ -77,8 +81,12 @@ impl ErasedModel {
         &*self.engine
     }
 
-    pub(crate) fn engine(&self) -> &Engine {
+    pub(crate) fn engine(&self) -> &Arc<Engine> {
         &self.engine
+    }
+
+    pub(crate) fn errors(&self) -> &Errors {
+        &self.errors
     }
 
     /// The properties, without their predicates.

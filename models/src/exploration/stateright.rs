@@ -1,33 +1,46 @@
-//! Cross-checks a *world* (a model of a cluster) with stateright, an independent model checker.
-//! Also serves stateright's web Explorer for the world.
+//! Checks protocols with stateright, an independent model checker. The guide is
+//! `docs/stateright.md`.
 //!
-//! Stateright and this crate's checker must count the same states, and agree on every safety
-//! verdict.
+//! | to check | use |
+//! |---|---|
+//! | a protocol in stateright's `ActorModel`, with its networks and your own actors | [`NodeActor`] |
+//! | the safety properties of a *world* (our model of a cluster) | [`ErasedModel`], which is a stateright `Model` |
+//! | also that every run of a world reaches a goal | [`SurelyModel`] |
+//! | the safety properties of a `ClusterCheck` | [`ClusterCheck::stateright_model`](crate::ClusterCheck::stateright_model) |
+//! | that our checker counts the same states as stateright, with the same safety verdicts | [`second_opinion`] |
 //!
-//! [`second_opinion`] does not check liveness, because stateright's `eventually` misses violations
-//! on cycles and merging paths. The built-in suites do cross-check `Surely` properties, which say
-//! that every run reaches a goal. The suites first translate each such property into a safety
-//! property (module `liveness`).
+//! Stateright decides no property that needs fairness or probabilities.
+//! [`ErasedModel::undecided`] names what it leaves out.
 
+mod actor;
+mod errors;
 mod liveness;
+mod model;
+mod properties;
+mod state;
 
-use std::borrow::Cow;
-use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use rumormill_core::Protocol;
-use stateright::{Checker, Expectation, Model, Path};
+use stateright::{Checker, Model};
 
 use crate::ModelPeer;
 use crate::explore::{MAX_PROPERTIES, Property, PropertyKind, Verdict};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
-use crate::world::{Application, Kind, Successors, World};
+use crate::world::{Application, World};
+use properties::COMPLETE;
 
 pub use crate::erased::ErasedModel;
+/// The version of stateright whose traits this module implements.
+pub use ::stateright;
+pub use actor::{ActorState, ActorStorage, ActorTimer, NodeActor};
+pub(crate) use errors::Errors;
+pub use liveness::{SurelyModel, SurelyState, SurelyStep};
+pub use state::{Encoded, Step};
 
 // The former names of renamed types, kept for compatibility.
 #[doc(hidden)]
@@ -61,129 +74,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> SharedModel<X, A> {
     }
 }
 
-/// An encoded state of the world. Under symmetry reduction, this is the representative of the
-/// state's equivalence class.
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Encoded(Arc<[u8]>);
-
-impl fmt::Debug for Encoded {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
-    }
-}
-
-/// An action and one of its outcomes, with the state that it leads to.
-#[derive(Clone, Debug)]
-pub struct Step {
-    kind: Kind,
-    before: Encoded,
-    after: Encoded,
-}
-
-impl PartialEq for Step {
-    fn eq(&self, other: &Self) -> bool {
-        self.kind == other.kind && self.before == other.before && self.after == other.after
-    }
-}
-
-/// The name of an invariant that always holds, and so makes stateright visit every state. Without
-/// it, stateright would stop as soon as all real properties were decided.
-const COMPLETE: &str = "every state was visited";
-
-impl Model for ErasedModel {
-    type State = Encoded;
-    type Action = Step;
-
-    fn init_states(&self) -> Vec<Encoded> {
-        let Ok(first) = self.engine().first_states() else { return Vec::new() };
-        let states = first.choices().flat_map(|choice| first.outcomes(choice));
-        states.filter_map(|(_, state)| self.representative(&Encoded(state.into()))).collect()
-    }
-
-    fn actions(&self, state: &Encoded, actions: &mut Vec<Step>) {
-        let mut successors = Successors::default();
-        if self.engine().expand(&state.0, &mut successors).is_err() {
-            return;
-        }
-        for choice in successors.choices() {
-            for (_, after) in successors.outcomes(choice) {
-                let (before, after) = (state.clone(), Encoded(after.into()));
-                actions.push(Step { kind: choice.action.kind, before, after });
-            }
-        }
-    }
-
-    fn next_state(&self, _: &Encoded, action: Step) -> Option<Encoded> {
-        self.representative(&action.after)
-    }
-
-    fn properties(&self) -> Vec<stateright::Property<Self>> {
-        let complete = stateright::Property::always(COMPLETE, |_: &Self, _: &Encoded| true);
-        let safety = self.claims().iter().zip(conditions()).filter_map(|(property, condition)| {
-            let expectation = match property.notion {
-                PropertyKind::Always => Expectation::Always,
-                PropertyKind::Sometimes => Expectation::Sometimes,
-                _ => return None,
-            };
-            Some(stateright::Property { expectation, name: property.name, condition })
-        });
-        safety.chain([complete]).collect()
-    }
-
-    fn format_action(&self, action: &Step) -> String {
-        let text = self.space().tell_step(&action.before.0, &action.after.0);
-        text.unwrap_or_else(|| format!("{:?}", action.kind))
-    }
-
-    fn format_step(&self, _: &Encoded, action: Step) -> Option<String> {
-        let state = self.representative(&action.after)?;
-        // Stateright does not check liveness properties, so show the values of their predicates.
-        let liveness = self.claims().iter().enumerate().filter(|it| !it.1.notion.is_safety());
-        let values =
-            liveness.map(|(index, it)| format!("{}: {}\n", it.name, self.holds(index, &state)));
-        Some(values.chain([self.space().show(&state.0)]).collect())
-    }
-
-    fn as_svg(&self, path: Path<Encoded, Step>) -> Option<String> {
-        let states = path.into_states();
-        let states: Vec<_> = states.iter().map(|state| &state.0[..]).collect();
-        self.space().draw(&states)
-    }
-}
-
-type Condition = fn(&ErasedModel, &Encoded) -> bool;
-
-/// Stateright's conditions are function pointers, so each property index needs its own.
-fn conditions() -> Vec<Condition> {
-    macro_rules! at {
-        ($($index:literal)*) => { vec![$(holds::<$index> as Condition),*] };
-    }
-    at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
-}
-
-/// The maximum number of properties that stateright checks.
+/// The maximum number of properties that a [`CrossCheck`] covers.
 pub const MAX_ASKED: usize = 16;
 const _: () = assert!(MAX_ASKED <= MAX_PROPERTIES);
-
-fn holds<const INDEX: usize>(model: &ErasedModel, state: &Encoded) -> bool {
-    model.holds(INDEX, state)
-}
-
-impl ErasedModel {
-    /// The representative of this state's class; `None` if a node's behaviour breaks the symmetry.
-    fn representative(&self, state: &Encoded) -> Option<Encoded> {
-        match self.engine().class_of(&state.0).ok()?.representative {
-            Cow::Borrowed(_) => Some(state.clone()),
-            Cow::Owned(other) => Some(Encoded(other.into())),
-        }
-    }
-
-    /// Whether the property with this index holds in the state; false if there is no such property.
-    #[must_use]
-    pub fn holds(&self, property: usize, state: &Encoded) -> bool {
-        self.holds_in(property, &state.0)
-    }
-}
 
 /// Stateright's search strategy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -238,6 +131,10 @@ pub fn serve<X: Protocol<ModelPeer>, A: Application<X>>(model: &SharedModel<X, A
 
 impl ErasedModel {
     /// Checks the world with stateright.
+    ///
+    /// A [`WorldError`](crate::world::WorldError) fails the check. No invariant holds then, and the
+    /// verdicts end with the violated invariant "every state was visited". The counterexample
+    /// that `checker()` finds for that invariant has the error's message.
     #[must_use]
     pub fn answered(&self, search: Search) -> CrossCheck {
         self.answered_watched(search, &mut |_| {})
@@ -275,14 +172,18 @@ fn joined<M: Model, C: Checker<M>>(mut checker: C, watch: &mut dyn FnMut(usize))
 
 fn results(properties: &[PropertyInfo], checker: &impl Checker<ErasedModel>) -> CrossCheck {
     let discoveries = checker.discoveries();
+    let is_complete = !discoveries.contains_key(COMPLETE);
     let verdict = |property: &PropertyInfo| {
         let discovered = discoveries.contains_key(property.name);
         match property.notion {
-            PropertyKind::Always => Some((property.name, !discovered)),
+            PropertyKind::Always => Some((property.name, is_complete && !discovered)),
             PropertyKind::Sometimes => Some((property.name, discovered)),
             _ => None,
         }
     };
-    let verdicts = properties.iter().take(MAX_ASKED).filter_map(verdict).collect();
+    let mut verdicts = Vec::from_iter(properties.iter().take(MAX_ASKED).filter_map(verdict));
+    if !is_complete {
+        verdicts.push((COMPLETE, false));
+    }
     CrossCheck { states: checker.unique_state_count(), verdicts }
 }

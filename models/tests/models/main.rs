@@ -23,6 +23,7 @@ mod roll_call;
 mod sampling;
 mod simulate;
 mod starvation;
+mod stateright;
 mod symmetry;
 mod timed;
 mod worlds;

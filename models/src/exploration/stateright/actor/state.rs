@@ -1,0 +1,81 @@
+//! What stateright keeps of a [`NodeActor`](super::NodeActor): its state, its timers and its storage.
+
+use rumormill_core::{Event, Node, Protocol};
+use serde::Serialize;
+
+use crate::ModelPeer;
+
+/// The state of a [`NodeActor`](super::NodeActor), as properties see it.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct ActorState<X: Protocol<ModelPeer>> {
+    pub(super) node: Node<ModelPeer, X>,
+    pub(super) notices: Vec<X::Notice>,
+    pub(super) made_requests: usize,
+    pub(super) open_event: Option<Event<ModelPeer, X>>,
+}
+
+impl<X: Protocol<ModelPeer>> ActorState<X> {
+    pub(super) fn new(node: Node<ModelPeer, X>, made_requests: usize) -> Self {
+        Self { node, notices: Vec::new(), made_requests, open_event: None }
+    }
+
+    /// The protocol's state and its view.
+    #[must_use]
+    pub fn node(&self) -> &Node<ModelPeer, X> {
+        &self.node
+    }
+
+    /// The node's notices since its latest start, in order.
+    ///
+    /// Of equal notices, only the first and the latest are listed. So a property can detect a repeated
+    /// notice, but a node that repeats notices for ever still has finitely many states.
+    #[must_use]
+    pub fn notices(&self) -> &[X::Notice] {
+        &self.notices
+    }
+
+    /// The number of [requests](super::NodeActor::requests) that the node has handled, including those
+    /// before a restart.
+    #[must_use]
+    pub fn made_requests(&self) -> usize {
+        self.made_requests
+    }
+
+    /// The event for whose random draws stateright has yet to choose an outcome. Until then, the node
+    /// is in its state before that event.
+    ///
+    /// If `on_start` draws, this is `Event::Start` at first, and the node has not started. If it is a
+    /// message, that message is still in flight, although it may have left stateright's network.
+    #[must_use]
+    pub fn open_event(&self) -> Option<&Event<ModelPeer, X>> {
+        self.open_event.as_ref()
+    }
+
+    pub(super) fn record(&mut self, notice: X::Notice) {
+        let mut equal = self.notices.iter().enumerate().filter(|(_, it)| **it == notice);
+        if let Some((latest, _)) = equal.nth(1) {
+            self.notices.remove(latest);
+        }
+        self.notices.push(notice);
+    }
+}
+
+/// A timer of a [`NodeActor`](super::NodeActor). Stateright prints it in a `Timeout` action.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[non_exhaustive]
+pub enum ActorTimer<T> {
+    /// A timer of the protocol fires.
+    Protocol(T),
+    /// The node gets its request with this index.
+    Request(usize),
+    /// The draws of the [open event](ActorState::open_event) take their outcome with this index.
+    Outcome(usize),
+}
+
+/// What survives a crash of a [`NodeActor`](super::NodeActor).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct ActorStorage<X> {
+    /// The state in which a durable protocol restarts.
+    pub(super) recovered: Option<X>,
+    pub(super) made_requests: usize,
+}

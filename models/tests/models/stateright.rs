@@ -1,0 +1,5 @@
+//! Stateright as a checker of our protocols: through the actor, and through our own models.
+
+mod actor;
+mod model;
+mod random_protocols;
