@@ -26,6 +26,7 @@ pages! {
     Durable: "docs/durable.md",
     Checking: "docs/checking.md",
     Worlds: "docs/worlds.md",
+    Stateright: "docs/stateright.md",
     Stress: "docs/stress.md",
     Simulating: "docs/simulating.md",
     Checker: "docs/appendix/checker.md",
