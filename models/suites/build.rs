@@ -123,16 +123,22 @@ fn core_sources(here: &Path) -> PathBuf {
 fn seeded(code: &str, bugs: &[(usize, &Bug)]) -> Result<String, Box<dyn Error>> {
     let bodies = bodies(code)?;
     let mut arms = vec![String::new(); bodies.len()];
+    let mut numbers = vec![Vec::new(); bodies.len()];
     for (number, bug) in bugs {
         match wrong_body(code, &bodies, bug) {
-            Ok((index, body)) => writeln!(arms[index], "{number} => {body}")?,
+            Ok((index, body)) => {
+                writeln!(arms[index], "{number} => {body}")?;
+                numbers[index].push(number);
+            }
             Err(misfit) => report(bug, misfit),
         }
     }
     let mut chosen = code.to_owned();
-    for (body, arms) in bodies.iter().zip(arms).rev().filter(|(_, arms)| !arms.is_empty()) {
+    let functions = bodies.iter().zip(arms).zip(numbers);
+    for ((body, arms), numbers) in functions.rev().filter(|(_, numbers)| !numbers.is_empty()) {
         let right = &code[body.clone()];
-        let body_of_all = format!("{{ match crate::bugs::selected() {{\n{arms}_ => {right}\n}} }}");
+        let selected = format!("crate::bugs::enter(&{numbers:?})");
+        let body_of_all = format!("{{ match {selected} {{\n{arms}_ => {right}\n}} }}");
         chosen.replace_range(body.clone(), &body_of_all);
     }
     Ok(chosen)

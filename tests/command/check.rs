@@ -35,8 +35,7 @@ fn a_suite_that_holds_is_reported_as_text_and_as_json() {
 #[test]
 fn a_property_names_the_bug_that_it_catches() {
     let people = finish(&["check", "push-finite-3"]);
-    let elsewhere =
-        "always: views and buffers are bounded (catches `keeps_one_too_many` in push-crowded-3)";
+    let elsewhere = "and holds no rumor twice (catches `buffers_every_copy` in push-3)";
     assert!(people.out.contains(elsewhere), "{people:?}");
     let document = finish(&["check", "push-finite-3", "--json"]).json();
     let properties = document[0]["properties"].as_array().expect("a list");
@@ -46,6 +45,51 @@ fn a_property_names_the_bug_that_it_catches() {
     let catch = serde_json::json!({ "bug": "stays_hot_for_ever", "suite": "push-finite-3" });
     assert_eq!(here["catches"], catch);
     assert!(properties.iter().all(|property| property["catches"].is_object()), "{document}");
+}
+
+/// Checks one suite, and returns its report as text, as HTML and as JSON.
+fn reports(suite: &str) -> (String, String, serde_json::Value) {
+    let folder = folder(&format!("reports-of-{suite}"));
+    let path = folder.to_str().expect("a path of ASCII");
+    let checked = finish(&["check", suite, "--json", "--report", path]);
+    assert_eq!(checked.code, Some(0), "{checked:?}");
+    let page = std::fs::read_to_string(folder.join("index.html")).expect("the page");
+    let report = checked.json()[0].take();
+    (checked.err, page, report)
+}
+
+#[test]
+fn a_vacuous_property_is_neither_shown_nor_counted_but_keeps_its_name_in_json() {
+    let (text, page, report) = reports("renyi-erdos-coin-3");
+    let vacuous = &report["properties"][3];
+    assert_eq!(vacuous["name"], "views and buffers are bounded");
+    assert!(vacuous["catches"].is_null(), "{vacuous}");
+    let claim = vacuous["claim"].as_str().expect("a claim");
+    assert!(!text.contains(claim) && !page.contains(claim), "{text}");
+    assert!(text.contains("3 properties in") && text.contains("(1 \"always\")"), "{text}");
+    assert!(page.contains("properties hold</dt><dd class=\"\">3<small> of 3"), "{page}");
+}
+
+#[test]
+fn a_report_names_the_assumption_that_timers_wait_for_messages() {
+    for (suite, assumption) in [
+        (
+            "path-overtaking-2",
+            "no timer fires while any message is in flight, so messages of two timers never cross",
+        ),
+        (
+            "lifecycle-cofounders-2",
+            "no timer of a node fires while a message from or to that node is in flight, and no \
+             timer at all while 2 or more messages are in flight",
+        ),
+    ] {
+        let (text, page, report) = reports(suite);
+        assert!(text.contains(assumption) && page.contains(assumption), "{text}");
+        assert_eq!(report["assumptions"], serde_json::json!([assumption]));
+    }
+    let (text, page, report) = reports("renyi-erdos-3");
+    assert!(!text.contains("assumption") && !page.contains("Assumption"), "{text}");
+    assert_eq!(report["assumptions"], serde_json::json!([]));
 }
 
 #[test]

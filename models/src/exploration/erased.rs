@@ -157,3 +157,21 @@ impl ErasedModel {
         self.engine.replay(entries)
     }
 }
+
+/// Shared with `rumormill-suites`, and not covered by the promise of compatibility.
+#[doc(hidden)]
+pub mod unstable {
+    use super::{ErasedModel, ExecutionError, Title};
+
+    /// The replayable trace of a run. `classes` has the representative of each state of the run.
+    ///
+    /// # Errors
+    /// When no run visits these classes in this order.
+    pub fn trace_through(
+        model: &ErasedModel,
+        classes: &[&[u8]],
+        title: &Title,
+    ) -> Result<Vec<u8>, ExecutionError> {
+        Ok(model.engine.render(classes, None, title)?.trace)
+    }
+}

@@ -30,11 +30,32 @@ pub mod list;
 
 thread_local! {
     static SELECTED: Cell<Option<usize>> = const { Cell::new(None) };
+    /// The bug whose function [`reaches`] waits for, until that function is called.
+    static AWAITED: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// The index of the bug that is selected on this thread, or `usize::MAX` if there is none.
-fn selected() -> usize {
+/// Begins each function that has bugs, and gets the indices of these bugs. Returns the index of the
+/// bug that is selected on this thread, or `usize::MAX` if there is none.
+fn enter(bugs: &[usize]) -> usize {
+    if AWAITED.get().is_some_and(|bug| bugs.contains(&bug)) {
+        AWAITED.set(None);
+    }
     SELECTED.get().unwrap_or(usize::MAX)
+}
+
+fn index_of(bug: &list::Bug) -> usize {
+    list::BUGS.iter().position(|other| other.name == bug.name).expect("a bug of the list")
+}
+
+/// Whether `act` calls the function that holds the bug. The bug is not selected meanwhile.
+pub(crate) fn reaches<T, E>(
+    bug: &list::Bug,
+    act: impl FnOnce() -> Result<T, E>,
+) -> Result<bool, E> {
+    AWAITED.set(Some(index_of(bug)));
+    let result = act();
+    let is_reached = AWAITED.take().is_none();
+    result.map(|_| is_reached)
 }
 
 /// Runs `act` with the bug selected on this thread. The selection ends with `act`, even if `act`
@@ -48,8 +69,7 @@ pub(crate) fn with<T>(bug: &'static list::Bug, act: impl FnOnce() -> T) -> T {
         }
     }
 
-    let index = list::BUGS.iter().position(|other| other.name == bug.name);
-    let _restore = Restore(SELECTED.replace(index));
+    let _restore = Restore(SELECTED.replace(Some(index_of(bug))));
     act()
 }
 

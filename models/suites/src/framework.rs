@@ -2,6 +2,7 @@
 //! results, and common properties.
 
 pub(crate) mod case;
+pub(crate) mod credit;
 pub(crate) mod exact;
 pub(crate) mod liveness;
 pub(crate) mod properties;

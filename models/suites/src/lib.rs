@@ -2,8 +2,9 @@
 //!
 //! A [`Suite`] is a small model with its properties. Each property is identified by its *claim*, a
 //! one-line description. A seeded [`Bug`] is a deliberate mutation of the protocol. Each property
-//! must *catch* such a bug, that is, fail when the bug is present. This shows that no property
-//! holds vacuously.
+//! must *catch* such a bug in code that its suite runs, that is, fail when the bug is present.
+//! This shows that the property can fail. A property that its suite cannot violate is marked as
+//! [vacuous](PropertyReport::is_vacuous), and is no evidence.
 //!
 //! [`as_printed`] holds the algorithms of "The Art of Programming Gossip-based Systems",
 //! transcribed line by line, and the bugs that the checker finds in them. [`validation`] compares
@@ -56,6 +57,7 @@ use std::sync::Arc;
 
 use rumormill_core::trace::{ReplayError, Replayed, Title};
 use rumormill_models::explore::{Limits, Progress};
+use rumormill_models::world::Scheduler;
 
 pub use bugs::list::{BUGS, Bug};
 pub use framework::exact::{
@@ -66,7 +68,28 @@ pub use framework::report::{
 };
 
 use framework::case::{Build, IntoModel, Name};
+use framework::credit::Credits;
 use framework::released_names::released;
+
+/// Shared with this package's tests, and not covered by the promise of compatibility.
+#[doc(hidden)]
+pub mod unstable {
+    use super::{Catch, Credits, Suite, SuiteError};
+
+    /// Each claim of the suite, with the seeded bug that [`Suite::run`] credits to it. Does not
+    /// explore the model.
+    ///
+    /// # Errors
+    /// When the model cannot be built or run.
+    pub fn credits(
+        suite: &Suite,
+        catalogue: &[Suite],
+    ) -> Result<Vec<(&'static str, Option<Catch>)>, SuiteError> {
+        let model = (suite.case)(None)?;
+        let mut credits = Credits::new(&suite.name, &model, catalogue);
+        model.claims().iter().map(|claim| Ok((claim.name, credits.catch(claim.name)?))).collect()
+    }
+}
 
 /// A named model with its properties and seeded bugs, as `rumormill check` runs it.
 pub struct Suite {
@@ -188,6 +211,30 @@ impl Suite {
         Ok(model.claims().iter().map(|claimed| released(claimed.name)).collect())
     }
 
+    /// Returns, in plain words, what the suite assumes beyond its [description](Self::about): that
+    /// timers wait for messages, if its scheduler is [`Scheduler::Prompt`]. Every verdict of the
+    /// suite rests on these assumptions. The wording may change between releases.
+    ///
+    /// # Errors
+    /// When the model cannot be built.
+    pub fn assumptions(&self) -> Result<Vec<String>, SuiteError> {
+        Ok(match (self.case)(None)?.space().scheduler() {
+            Scheduler::Prompt { in_flight: 1 } => vec![
+                "no timer fires while any message is in flight, so messages of two timers never \
+                 cross"
+                    .into(),
+            ],
+            Scheduler::Prompt { in_flight } => vec![format!(
+                "no timer of a node fires while a message from or to that node is in flight, and no \
+                 timer at all while {in_flight} or more messages are in flight"
+            )],
+            Scheduler::Rounds
+            | Scheduler::Lockstep
+            | Scheduler::Asynchronous { .. }
+            | Scheduler::Timed { .. } => Vec::new(),
+        })
+    }
+
     /// Checks the suite: explores the model, cross-checks it with stateright, evaluates the
     /// properties, and verifies that each seeded bug is caught.
     ///
@@ -206,9 +253,10 @@ impl Suite {
         report.expected = self.expected;
         report.among_strangers = self.among_strangers;
         let all = catalogue();
+        let mut credits = Credits::new(&self.name, &model, &all);
         for property in &mut report.properties {
             property.is_to_hold = !self.refuted.contains(&property.claim);
-            property.catches = self.catch(property.claim, &all);
+            property.catches = credits.catch(property.claim)?;
         }
         for seeded in &self.bugs {
             report.bugs.push(seeded.run(&self.name)?);
@@ -218,19 +266,6 @@ impl Suite {
             report.second_opinions.push(opinion);
         }
         Ok(report)
-    }
-
-    /// Finds a seeded bug that `claim` catches. If this suite has none, takes one from the nearest
-    /// suite in the catalogue. The catalogue is grouped by protocol, so that suite probably tests
-    /// the same code.
-    fn catch(&self, claim: &str, catalogue: &[Suite]) -> Option<Catch> {
-        let here = catalogue.iter().position(|suite| suite.name == self.name)?;
-        let caught = catalogue.iter().enumerate().filter_map(|(index, suite)| {
-            let seeded = suite.bugs.iter().find(|seeded| seeded.claim == claim)?;
-            let catch = Catch { bug: seeded.bug.name, suite: suite.name.clone() };
-            Some((index.abs_diff(here), catch))
-        });
-        caught.min_by_key(|(distance, _)| *distance).map(|(_, catch)| catch)
     }
 
     /// Explores the model, and computes exact probabilities and expectations for its goals. Writes

@@ -161,6 +161,7 @@ const REWORDED: &[(&str, &str)] = &[
         "the broadcast ends: no message is in flight any more",
         "it ends: nothing is in flight any more",
     ),
+    ("the buffer is bounded, and holds no rumor twice", "views and buffers are bounded"),
     (
         "the entries match the view, and the shuffle list is bounded",
         "the entries are the view, and what is on offer is bounded",
@@ -213,6 +214,18 @@ const REWORDED: &[(&str, &str)] = &[
     (
         "two samples are enough with probability 1/4, whichever walk ends first",
         "two are enough with probability 1/4, whichever walk comes first",
+    ),
+    (
+        "vacuous: buffers and views are bounded, but there is no buffer, and no view changes",
+        "views and buffers are bounded",
+    ),
+    (
+        "vacuous: later writes win, but no node writes in a run",
+        "a write wins over every write of its key that its node has seen",
+    ),
+    (
+        "vacuous: no deleted version returns, but none is deleted or replaced",
+        "a version that a node knows to be deleted or replaced never returns",
     ),
     (
         "views keep their size, and pending requests are bounded",

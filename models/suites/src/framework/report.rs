@@ -17,6 +17,9 @@ use crate::Bug;
 /// The value of [`SecondOpinion::search`] for the cross-check of liveness (`surely`) properties.
 pub(super) const LIVENESS_SEARCH: &str = "liveness as safety";
 
+/// The beginning of the claim of each [vacuous](PropertyReport::is_vacuous) property.
+const VACUOUS: &str = "vacuous: ";
+
 /// An error that prevents a suite from running.
 #[derive(Debug, thiserror::Error)]
 pub enum SuiteError {
@@ -108,8 +111,9 @@ pub struct PropertyReport {
     /// Whether the property is expected to hold. Some claims about the algorithms as printed are
     /// expected to fail.
     pub is_to_hold: bool,
-    /// A seeded bug that this property catches. It proves that the property can fail. `None` for
-    /// the algorithms as printed, which have no seeded bugs.
+    /// A seeded bug that this property catches, in a function that this suite runs. It proves that
+    /// the property can fail. `None` for a [vacuous](Self::is_vacuous) property, and for the
+    /// algorithms as printed, which have no seeded bugs.
     pub catches: Option<Catch>,
     /// A counterexample to the property, or a run that satisfies a `sometimes` property. `None` if
     /// no single run demonstrates the verdict.
@@ -122,7 +126,8 @@ pub struct Catch {
     /// The name of the bug.
     pub bug: &'static str,
     /// The suite in which the bug is caught. This is normally the property's own suite. If that
-    /// suite has no bug for the property, it is the nearest suite in the catalogue that has one.
+    /// suite has no bug for the property, it is the nearest suite in the catalogue that has one in
+    /// the same state machine.
     pub suite: String,
 }
 
@@ -188,6 +193,13 @@ impl PropertyReport {
         self.holds == self.is_to_hold && self.replays()
     }
 
+    /// Returns whether the property holds only because its suite cannot violate it. Such a
+    /// property is no evidence. It is listed only for programs that look for its released name.
+    #[must_use]
+    pub fn is_vacuous(&self) -> bool {
+        self.holds && self.claim.starts_with(VACUOUS)
+    }
+
     fn replays(&self) -> bool {
         self.evidence.as_ref().is_none_or(Evidence::replays)
     }
@@ -228,7 +240,9 @@ impl Report {
     #[must_use]
     pub fn compared(&self, opinion: &SecondOpinion) -> String {
         let of_kind = |kind: PropertyKind| {
-            self.properties.iter().filter(move |it| it.notion == kind.to_string())
+            self.properties
+                .iter()
+                .filter(move |it| !it.is_vacuous() && it.notion == kind.to_string())
         };
         let counted = |kind| {
             let count = of_kind(kind).count();

@@ -102,9 +102,10 @@ fn join_suite() -> Suite {
 
 fn failed_suite() -> Suite {
     let about = "averaging on two nodes whose only neighbour has failed";
-    Suite::new("averaging-failed-2", about, failed::<Machine>)
-        .with_external_peers()
-        .with_bugs(failed::<Seeded>, &[("waits_for_its_answer", GOES_ON)])
+    Suite::new("averaging-failed-2", about, failed::<Machine>).with_external_peers().with_bugs(
+        failed::<Seeded>,
+        &[("waits_for_its_answer", GOES_ON), ("begins_without_a_maximum", BOUNDED)],
+    )
 }
 
 fn adversary_suite() -> Suite {

@@ -14,7 +14,8 @@ use crate::Suite;
 use crate::bugs;
 use crate::framework::case::Case;
 use crate::framework::properties::{
-    ALL_DELIVER, AT_MOST_ONCE, ONLY_BROADCAST, all_deliver, at_most_once, bounded, only_broadcast,
+    ALL_DELIVER, AT_MOST_ONCE, BOUNDED, ONLY_BROADCAST, all_deliver, at_most_once, bounded,
+    only_broadcast,
 };
 use crate::framework::spreaders::{Stacked, covering, pushing};
 
@@ -42,6 +43,7 @@ fn racing_suite(nodes: u8) -> Suite {
             &[
                 ("stands_on_a_broken_layer", AT_MOST_ONCE),
                 ("publishes_what_was_broadcast", ONLY_BROADCAST),
+                ("buffers_every_copy", BOUNDED),
             ],
         )
 }

@@ -119,7 +119,7 @@ pub(super) fn suites() -> Vec<Suite> {
             "currency-leaving-3",
             "two nodes leave, one of them at any time; the third lags; one message is lost",
             leaving,
-            [("trusts_a_leaving_replica", KEPT)]
+            [("trusts_a_leaving_replica", KEPT), ("surveys_once", STOPS)]
         ),
         suite!(
             "currency-handover-2",
@@ -130,6 +130,7 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("ignores_a_silent_member", KEPT),
                 ("trusts_an_unaware_replica", KEPT),
                 ("surveys_one_writer", KEPT),
+                ("surveys_once", STOPS),
             ]
         ),
         suite!(

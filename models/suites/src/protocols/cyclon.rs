@@ -113,8 +113,10 @@ fn adversary_suite() -> Suite {
 fn hearsay_suite() -> Suite {
     let about =
         "CYCLON between two nodes; a forged reply tells one of them that the other has restarted";
-    Suite::new("cyclon-hearsay-2", about, hearsay::<Machine>)
-        .with_bugs(hearsay::<Seeded>, &[("believes_in_a_later_life", KEPT)])
+    Suite::new("cyclon-hearsay-2", about, hearsay::<Machine>).with_bugs(
+        hearsay::<Seeded>,
+        &[("believes_in_a_later_life", KEPT), ("offers_its_partner", SOUND)],
+    )
 }
 
 /// Settings for basic shuffling with two entries per message. All exchanges share one sequence

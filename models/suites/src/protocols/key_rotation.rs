@@ -62,8 +62,10 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("stores_only_fresh_changes", POSSIBLE),
             ],
         ),
-        Suite::new("rotation-handover-2", handover_about, handover::<Machine>)
-            .with_bugs(handover::<Seeded>, &[("shares_only_active_keys", POSSIBLE)]),
+        Suite::new("rotation-handover-2", handover_about, handover::<Machine>).with_bugs(
+            handover::<Seeded>,
+            &[("shares_only_active_keys", POSSIBLE), ("takes_one_reply_for_all", TRUE)],
+        ),
         Suite::new("rotation-silent-2", silent_about, silent::<Machine>)
             .with_bugs(silent::<Seeded>, &[("skips_silent_members", ACCEPTED)]),
         Suite::new("rotation-replaced-2", replaced_about, replaced::<Machine>)

@@ -25,7 +25,8 @@ use crate::bugs;
 use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
 use properties::{
-    At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
+    At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, VACUOUSLY_GONE,
+    VACUOUSLY_ORDERED, properties,
 };
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
@@ -233,7 +234,7 @@ fn split<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let shared = Disk::blank().written(0xa, &[put("a"), put("b"), put("c")]);
     let disks =
         [shared.written(0xb, &[put("b"), put("c")]), shared.written(0xc, &[put("a"), delete("a")])];
-    let mut case = case(&disks, &settings(), ALL);
+    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE, CONVERGED, PURGED]);
     case.setting.faults.duplication = Fault::AtMost(1);
     case
 }
@@ -267,7 +268,7 @@ fn pipelined<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
 /// Node 1 begins a pass with node 0, and may give it up for a pass with node 2.
 fn switched<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let disks = [origin().written(0xb, &[put("b")]), Disk::blank(), origin()];
-    let mut case = case(&disks, &settings(), SAFETY);
+    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, VACUOUSLY_GONE]);
     case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
     case.setting.first_requests = vec![(ModelPeer(0), Request::Compare(ModelPeer(1)))];
     case.setting.requests = vec![(ModelPeer(1), Request::Switch(ModelPeer(2)))];
@@ -342,7 +343,8 @@ impl<X: Protocol<ModelPeer>> IntoModel for Restarting<X> {
 }
 
 fn wiped<X: Protocol<ModelPeer>>() -> Restarting<X> {
-    let case = case(&[origin(), Disk::blank()], &settings(), ALL);
+    let claims = [KEPT, VACUOUSLY_ORDERED, VACUOUSLY_GONE, CONVERGED, PURGED];
+    let case = case(&[origin(), Disk::blank()], &settings(), &claims);
     Restarting { case, backup: Some(Disk::blank()) }
 }
 
@@ -355,14 +357,14 @@ fn restart(backup: Option<Disk>) -> Restarting<Machine> {
 
 fn cloned() -> Restarting<Machine> {
     let disks = [origin().written(0xb, &[delete("a")]), origin(), origin()];
-    let mut case = case(&disks, &settings(), SAFETY);
+    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE]);
     stop_after(2, &mut case);
     Restarting { case, backup: Some(origin()) }
 }
 
 fn late() -> Case<Host<Machine>, ()> {
     let disks = [origin().written(0xb, &[delete("a")]), origin().written(0xc, &[put("b")])];
-    let mut case = case(&disks, &settings(), SAFETY);
+    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE]);
     case.setting.scheduler = Scheduler::Asynchronous { in_flight: 2 };
     stop_after(2, &mut case);
     case

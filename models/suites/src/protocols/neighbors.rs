@@ -51,7 +51,7 @@ fn timed_suite() -> Suite {
                  and nothing is lost";
     Suite::new("neighbors-timed-3", about, timed::<Alone>).with_bugs(
         timed::<bugs::neighbor_management::NeighborManagement<_>>,
-        &[("hears_no_answer", STAYS)],
+        &[("hears_no_answer", STAYS), ("lists_each_answer", MIRRORS)],
     )
 }
 

@@ -52,6 +52,7 @@ fn covering_suite(nodes: u8) -> Suite {
                 ("gossips_to_one", ALL_DELIVER),
                 ("starts_what_it_hears", ONLY_BROADCAST),
                 ("delivers_every_copy", AT_MOST_ONCE),
+                ("buffers_every_copy", BOUNDED),
             ],
         )
 }

@@ -14,9 +14,9 @@ use crate::Suite;
 use crate::bugs;
 use crate::framework::case::Case;
 use crate::framework::properties::{
-    ALL_DELIVER, AT_MOST_ONCE, DELIVERED_AGAIN, ENDS, FEW_MESSAGES, FORWARDS_ONCE, ONLY_BROADCAST,
-    all_deliver, at_most_once, bounded, delivered_again, ends, few_messages, forwards_once,
-    one_never_delivers, only_broadcast,
+    ALL_DELIVER, AT_MOST_ONCE, DELIVERED_AGAIN, ENDS, FEW_MESSAGES, FORWARDS_ONCE, ONE_NEVER,
+    ONLY_BROADCAST, all_deliver, at_most_once, delivered_again, ends, few_messages, forwards_once,
+    one_never_delivers, only_broadcast, vacuously_bounded,
 };
 use crate::framework::spreaders::{RenyiErdos, covering};
 
@@ -57,6 +57,7 @@ fn lossy_suite(nodes: u8) -> Suite {
                  messages are lost, one is duplicated, one node crashes";
     Suite::new(format!("renyi-erdos-lossy-{nodes}"), about, move || lossy::<Machine<_>>(nodes))
         .with_bugs(move || lossy::<Seeded>(nodes), &[("forgets_it_started", AT_MOST_ONCE)])
+        .with_bugs(move || faultless::<Seeded>(nodes), &[("forwards_to_all", ONE_NEVER)])
 }
 
 fn numbered_suite() -> Suite {
@@ -108,7 +109,7 @@ fn reliable<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
             few_messages(u32::from(nodes) * fanout),
             ends(1),
             all_deliver(PropertyKind::Surely, 1),
-            bounded(0),
+            vacuously_bounded(),
         ],
     }
 }
@@ -152,7 +153,7 @@ fn numbered<X: RenyiErdos>() -> Case<X, Witness> {
         at_most_once(),
         ends(0),
         all_deliver(PropertyKind::Surely, 2),
-        bounded(0),
+        vacuously_bounded(),
     ];
     Case { setting, properties }
 }
@@ -169,9 +170,16 @@ fn lossy<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
         forwards_once(1),
         few_messages(u32::from(nodes) * 2),
         one_never_delivers(),
-        bounded(0),
+        vacuously_bounded(),
     ];
     Case { setting, properties }
+}
+
+/// As `lossy`, but without faults, so that only the small fanout can make a node miss the rumor.
+fn faultless<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
+    let mut case = lossy(nodes);
+    case.setting.faults = Faults::default();
+    case
 }
 
 /// A model in which node 0 starts a rumor at once. The fanout is `ln 3`, rounded up to 71/64: a
@@ -185,7 +193,8 @@ fn coin<X: RenyiErdos>() -> Case<X, Witness> {
     setting.first_requests = std::mem::take(&mut setting.requests);
     setting.application = Witness::default();
     let as_computed = Bias::new(4943, 8192).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
-    let properties = vec![at_most_once(), all_deliver(as_computed, 1), ends(0), bounded(0)];
+    let properties =
+        vec![at_most_once(), all_deliver(as_computed, 1), ends(0), vacuously_bounded()];
     Case { setting, properties }
 }
 
@@ -197,7 +206,8 @@ fn forgetting<X: RenyiErdos>() -> Case<X, Witness> {
     let second = (ModelPeer(1), Bytes::from_static(b"b"));
     setting.requests.push((second.0, X::start(second.1.clone())));
     let asked = vec![(ModelPeer(0), payload()), second];
-    let properties = vec![only_broadcast(asked), at_most_once(), forwards_once(2), bounded(0)];
+    let properties =
+        vec![only_broadcast(asked), at_most_once(), forwards_once(2), vacuously_bounded()];
     Case { setting, properties }
 }
 

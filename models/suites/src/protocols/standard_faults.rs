@@ -66,8 +66,13 @@ fn answering_suite() -> Suite {
 fn probing_suite() -> Suite {
     let about = "membership, broadcast and confirmations: one of two nodes sends, both probe; a \
                  message is lost, a node crashes, and the network partitions";
-    let case = || faulty::<Machine>(Observer { receiver_probes: true });
-    Suite::new("standard-faults-probing-2", about, case).only_when_named()
+    let observer = Observer { receiver_probes: true };
+    Suite::new("standard-faults-probing-2", about, move || faulty::<Machine>(observer))
+        .with_bugs(
+            move || faulty::<Seeded>(observer),
+            &[("takes_the_question_for_the_message", COUNTED)],
+        )
+        .only_when_named()
 }
 
 /// An application that records whether the message was delivered, and what outcome the sender

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use rumormill_models::explore::Limits;
-use rumormill_suites::{BUGS, Report, Suite, as_printed, catalogue};
+use rumormill_suites::{BUGS, Report, Suite, as_printed, catalogue, unstable};
 
 fn explain(report: &Report) -> String {
     let mut text = format!(
@@ -78,7 +78,8 @@ fn default_suites() -> (Vec<Suite>, Vec<Suite>) {
     suites.partition(|suite| SLOW.contains(&&*suite.name))
 }
 
-/// Checks that the suites pass, and that each property catches some seeded bug.
+/// Checks that the suites pass, and that each property catches some seeded bug or is marked as
+/// vacuous.
 fn check(suites: &[Suite]) -> Vec<Report> {
     let reports = run(suites);
     reports.iter().for_each(|report| println!("{}", explain(report)));
@@ -87,7 +88,8 @@ fn check(suites: &[Suite]) -> Vec<Report> {
     assert_eq!(reports.len(), suites.len());
     for report in &reports {
         for property in &report.properties {
-            assert!(property.catches.is_some(), "{}: {}", report.suite, property.claim);
+            let is_credited = property.catches.is_some();
+            assert_ne!(is_credited, property.is_vacuous(), "{}: {}", report.suite, property.claim);
         }
     }
     reports
@@ -121,7 +123,7 @@ fn all_suites_hold_and_every_property_catches_the_bug_that_it_names() {
     assert_eq!(slow.len(), SLOW.len());
     let reports = check(&Vec::from_iter(slow.into_iter().chain(quick)));
     for report in &reports {
-        for property in &report.properties {
+        for property in report.properties.iter().filter(|property| !property.is_vacuous()) {
             let catch = property.catches.as_ref().expect("it is checked");
             let shown = reports.iter().filter(|other| other.suite == catch.suite);
             let bugs = shown.flat_map(|shown| &shown.bugs);
@@ -129,6 +131,45 @@ fn all_suites_hold_and_every_property_catches_the_bug_that_it_names() {
             assert_eq!(names_it.count(), 1, "{}: {catch:?}", report.suite);
         }
     }
+}
+
+/// The claims of the suite that are credited with no seeded bug of these suites.
+fn uncredited(suite: &Suite, catalogue: &[Suite]) -> Vec<&'static str> {
+    let credits = unstable::credits(suite, catalogue).expect("a world that can be run");
+    credits.into_iter().filter(|(_, catch)| catch.is_none()).map(|(claim, _)| claim).collect()
+}
+
+/// Covers the large suites too, since it explores none.
+#[test]
+fn every_property_has_a_seeded_bug_in_code_that_its_suite_runs() {
+    let all = catalogue();
+    let claims = all.iter().flat_map(|suite| {
+        uncredited(suite, &all).into_iter().map(|claim| format!("{}: {claim}", suite.name))
+    });
+    let missing = Vec::from_iter(claims.filter(|claim| !claim.contains(": vacuous: ")));
+    assert!(missing.is_empty(), "add a seeded bug that these properties catch: {missing:#?}");
+}
+
+/// In each case, the second suite has a seeded bug for a claim that the first suite makes, too.
+#[test]
+fn a_bug_of_another_suite_counts_only_in_code_that_the_suite_runs() {
+    let is_credited = |names: [&str; 2], claim: &str| {
+        let pair = names.map(|name| catalogue().into_iter().find(|suite| suite.name == name));
+        let pair = pair.map(|suite| suite.expect("a suite of that name"));
+        let has_bug = |suite| {
+            let credits = unstable::credits(suite, &pair).expect("a world that can be run");
+            credits.into_iter().find(|(it, _)| *it == claim).expect("a claim of both").1.is_some()
+        };
+        assert!(has_bug(&pair[1]), "{names:?}");
+        has_bug(&pair[0])
+    };
+    let broadcast = "nothing is delivered that was not broadcast";
+    assert!(is_credited(["renyi-erdos-forgetting-3", "renyi-erdos-3"], broadcast));
+    assert!(!is_credited(["renyi-erdos-forgetting-3", "push-3"], broadcast), "another protocol");
+    // The bug is in anti-entropy, which `map-routed-6` switches off.
+    let kept = "a replica loses a write that it has seen only to one that wins";
+    assert!(is_credited(["map-restart-2", "map-wiped-2"], kept));
+    assert!(!is_credited(["map-routed-6", "map-wiped-2"], kept), "another function");
 }
 
 /// Users' programs identify properties by name, so a name must not disappear once it is released.

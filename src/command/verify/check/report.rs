@@ -55,6 +55,7 @@ pub(super) struct HtmlReport {
 struct Section {
     suite: String,
     about: String,
+    assumptions: Vec<String>,
     completion: Completion,
 }
 
@@ -96,19 +97,20 @@ impl HtmlReport {
     /// Adds the report on a suite, and its exact answers if it is small enough.
     pub(super) fn add(&mut self, suite: &Suite, report: &Report, limits: Limits) -> Result<()> {
         let answers = ask(suite, report, limits)?;
-        self.push(suite, Completion::Checked(Box::new(report.clone()), answers));
-        Ok(())
+        self.push(suite, Completion::Checked(Box::new(report.clone()), answers))
     }
 
     /// Adds a suite that is too large for the limits.
-    pub(super) fn add_incomplete(&mut self, suite: &Suite, why: &str) {
-        self.push(suite, Completion::Incomplete(why.into()));
+    pub(super) fn add_incomplete(&mut self, suite: &Suite, why: &str) -> Result<()> {
+        self.push(suite, Completion::Incomplete(why.into()))
     }
 
-    fn push(&mut self, suite: &Suite, completion: Completion) {
+    fn push(&mut self, suite: &Suite, completion: Completion) -> Result<()> {
         let about = suite.about.clone();
+        let assumptions = suite.assumptions()?;
         let suite = suite.name.clone();
-        self.sections.push(Section { suite, about, completion });
+        self.sections.push(Section { suite, about, assumptions, completion });
+        Ok(())
     }
 
     /// Writes the page. Returns a line about it for the terminal.

@@ -65,6 +65,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "        exchange.tries = exchange.tries.min(1);\n",
     },
     Bug {
+        name: "begins_without_a_maximum",
+        thought: "the first exchange sets the maximum",
+        file: AVERAGING,
+        right: "greatest: value,",
+        wrong: "greatest: i64::MIN,",
+    },
+    Bug {
         name: "remembers_every_exchange",
         thought: "an epoch has few exchanges, so they need no limit",
         file: AVERAGING,

@@ -161,6 +161,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "survey.needed.keys().any(",
     },
     Bug {
+        name: "surveys_once",
+        thought: "every member answers the first survey",
+        file: SURVEY,
+        right: "context.set_timer(self.settings.retry, Timer::Survey);",
+        wrong: "",
+    },
+    Bug {
         name: "stays_for_ever",
         thought: "a member that is catching up will fetch",
         file: SURVEY,

@@ -16,6 +16,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "",
     },
     Bug {
+        name: "offers_its_partner",
+        thought: "any neighbour can be offered in a shuffle",
+        file: CYCLON,
+        right: "entry.peer != with && !entry.peer.is_contact()",
+        wrong: "!entry.peer.is_contact()",
+    },
+    Bug {
         name: "gives_its_partner_up",
         thought: "a shuffle reverses the pointer to the partner, so that can be removed at once",
         file: CYCLON,

@@ -32,6 +32,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "self.stored.is_empty()",
     },
     Bug {
+        name: "takes_one_reply_for_all",
+        thought: "members that get the same command give the same reply",
+        file: KEY_SURVEY,
+        right: ".filter(|(member, _)| *member == from)",
+        wrong: "",
+    },
+    Bug {
         name: "takes_a_timeout_for_success",
         thought: "after a second, the application has surely stored the keys",
         file: KEY_ROTATION,

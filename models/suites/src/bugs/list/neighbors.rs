@@ -17,6 +17,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "Message::Pong => Ok(()),",
     },
     Bug {
+        name: "lists_each_answer",
+        thought: "a new entry replaces the old entry of the same neighbour",
+        file: NEIGHBOR_MANAGEMENT,
+        right: "known.periods = 0;\n        known.has_answered = self.settings.acquaintances > 0;",
+        wrong: "self.neighbors.push(Silence::new(from));",
+    },
+    Bug {
         name: "leaves_no_heir",
         thought: "the neighbours of a leaving node find a replacement themselves",
         file: NEIGHBOR_MANAGEMENT,

@@ -30,6 +30,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "if self.buffer.len() > usize::from(self.settings.buffer.max(1))",
     },
     Bug {
+        name: "buffers_every_copy",
+        thought: "a rumor that arrives again is hot again",
+        file: PERIODIC_GOSSIP,
+        right: "Err(Refusal::Repeated) => {}",
+        wrong: "Err(Refusal::Repeated) => _ = self.keep(rumor),",
+    },
+    Bug {
         name: "stays_hot_once_more",
         thought: "hot for n periods includes the period after the n-th",
         file: PERIODIC_GOSSIP,

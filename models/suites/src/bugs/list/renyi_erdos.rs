@@ -37,6 +37,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "let fanout = libm::ceil(logarithm / 2.302_585) as i32 + i32::from(margin) / 64;",
     },
     Bug {
+        name: "forwards_to_all",
+        thought: "the fanout is only a minimum",
+        file: RENYI_ERDOS,
+        right: "context.send_to_neighbors(rumor.clone(), fanout);",
+        wrong: "context.send_to_neighbors(rumor.clone(), fanout.max(MAX_FANOUT));",
+    },
+    Bug {
         name: "counts_messages_as_time",
         thought: "time can be counted in messages",
         file: RENYI_ERDOS,

@@ -200,6 +200,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "1)",
     },
     Bug {
+        name: "delivers_in_the_order_of_arrival",
+        thought: "a publication that may overtake others needs no order",
+        file: SUBSCRIBING,
+        right: "match number.cmp(&link.received) {",
+        wrong: "match if may_overtake { Ordering::Equal } else { number.cmp(&link.received) } {",
+    },
+    Bug {
         name: "delivers_what_has_overtaken",
         thought: "what a relay forwards is in order",
         file: SUBSCRIBING,
@@ -296,6 +303,13 @@ pub(super) const BUGS: &[Bug] = &[
         file: TOPICS,
         right: "self.ignore_pauses(context)",
         wrong: "()",
+    },
+    Bug {
+        name: "defers_with_its_own_version",
+        thought: "both ends of a link have the same version of their subscriptions",
+        file: LAGGING,
+        right: "self.backlogs.push(peer, it, link.known, self.settings.allowance)",
+        wrong: "self.backlogs.push(peer, it, self.version, self.settings.allowance)",
     },
     Bug {
         name: "discards_a_backlog",

@@ -31,7 +31,11 @@ pub(super) fn suites() -> [Suite; 7] {
     [
         Suite::new("topics-lagging-3", lagging_about, lagging::<Machine>).with_bugs(
             lagging::<Seeded>,
-            &[("waits_for_the_slowest", AHEAD), ("runs_ahead_without_limit", BOUNDED)],
+            &[
+                ("waits_for_the_slowest", AHEAD),
+                ("runs_ahead_without_limit", BOUNDED),
+                ("defers_with_its_own_version", SERVED),
+            ],
         ),
         Suite::new("topics-lagging-failed-2", failed_about, failed::<Machine>)
             .with_bugs(failed::<Seeded>, &[("discards_a_backlog", ACCOUNTED)]),

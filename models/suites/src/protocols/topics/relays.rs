@@ -25,7 +25,11 @@ pub(super) fn suites() -> [Suite; 5] {
     [
         Suite::new("topics-relay-3", mixed_about, mixed::<Machine>).with_bugs(
             mixed::<Seeded>,
-            &[("delivers_what_has_overtaken", IN_ORDER), ("relays_through_any_member", PRIVATE)],
+            &[
+                ("delivers_what_has_overtaken", IN_ORDER),
+                ("delivers_in_the_order_of_arrival", ACROSS_TOPICS),
+                ("relays_through_any_member", PRIVATE),
+            ],
         ),
         Suite::new("topics-relay-lossy-3", lossy_about, lossy::<Machine>).with_bugs(
             lossy::<Seeded>,

@@ -68,7 +68,9 @@ pub(super) fn legend() -> Markup {
                 (mark(true)) " holds, " (mark(false)) " does not hold, " (open_mark())
                 " incomplete. "
                 "A seeded bug is a bug inserted on purpose into a copy of the protocol’s source. A \
-                 property must catch it, which proves that the property can fail. "
+                 property must catch it, which proves that the property can fail. A property may \
+                 name a bug that it catches in another suite, if its own suite also runs the \
+                 function with that bug. "
                 "A cross-check comes from stateright, another model checker. It must count the \
                  same states, and agree on each always and each sometimes. In some small suites, \
                  it also decides each surely. "

@@ -18,12 +18,17 @@ pub(super) fn section(section: &Section) -> Markup {
                 a.up href="#contents" { "all suites" }
             }
             p.about { (section.about) }
+            @for assumption in &section.assumptions {
+                p.assumption { strong { "Assumption: " } (assumption) "." }
+            }
             (warning(section))
             @if let Completion::Checked(report, answers) = &section.completion {
                 (facts(report))
                 h3 { "Properties" }
                 ul.properties {
-                    @for index in 0..report.properties.len() { (property::item(report, index)) }
+                    @for (index, it) in report.properties.iter().enumerate() {
+                        @if !it.is_vacuous() { (property::item(report, index)) }
+                    }
                 }
                 (bug::bugs(report))
                 (opinions(report))

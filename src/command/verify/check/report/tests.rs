@@ -23,7 +23,7 @@ fn checked() -> (Report, Answers) {
 }
 
 fn section(suite: &str, about: &str, completion: Completion) -> Section {
-    Section { suite: suite.into(), about: about.into(), completion }
+    Section { suite: suite.into(), about: about.into(), assumptions: Vec::new(), completion }
 }
 
 /// Renders and parses the page, and passes the document to `look`. Void elements such as `<meta>`
