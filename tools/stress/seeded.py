@@ -265,7 +265,7 @@ BUGS = {
         "cluster/turnover/replacement.rs", "!config.replace_crashed", "true"
     ),
     "a-departure-is-left-to-gossip": Bug(
-        "cluster/turnover/departure.rs", "cx.view.list().is_some()", "false"
+        "cluster/turnover.rs", "cx.view.list().is_some()", "false"
     ),
     "a-burst-is-a-black-hole": Bug(
         "protocols/path.rs", "sent.serial >= self.next_round", "true", search=known(57970)

@@ -13,10 +13,8 @@ use super::hosting::record::Codec;
 use super::hosting::{Guard, ProtocolError, Registry, Storage};
 use super::lifecycle::{Lifecycle, StoredMembers};
 use super::map::{MapService, Snapshot};
-use super::roll_call::RollCall;
 use super::services::Services;
 use super::services::broadcast::{Broadcast, Duplicates, History, Skipped};
-use super::turnover::Turnover;
 use super::view::NodeView;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
@@ -346,8 +344,6 @@ impl EndpointBuilder {
         let mut view = NodeView::new(config, node, now);
         view.set_system_time(system_time);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
-        let roll_call = RollCall::new(&view, rng_seed.rotate_left(48));
-        let turnover = Turnover::new(&view, rng_seed.rotate_left(44));
         let history = History::new(&view, skipped, rng_seed.rotate_left(40));
         let broadcast = Broadcast::new(
             &view,
@@ -357,7 +353,7 @@ impl EndpointBuilder {
         );
         let hosting = protocols.start(&view, rng_seed)?;
         let services = Services::new(&view, broadcast, map, hosting, rng_seed.rotate_left(52));
-        Ok(Endpoint::new(view, host, lifecycle, roll_call, turnover, transport, services))
+        Ok(Endpoint::new(view, host, lifecycle, transport, services))
     }
 }
 

@@ -14,6 +14,7 @@ mod misuse;
 mod output;
 mod placement;
 pub(crate) mod queueing;
+mod segments;
 mod turnover;
 mod unanswered;
 
@@ -28,9 +29,7 @@ use self::unanswered::Unanswered;
 use super::builder::Predecessor;
 use super::event::sink::EventSink;
 use super::lifecycle::Lifecycle;
-use super::roll_call::RollCall;
 use super::services::{Service, Services};
-use super::turnover::Turnover;
 use super::view::NodeView;
 use super::{Config, Metrics};
 use crate::SocketPeer;
@@ -111,8 +110,6 @@ pub struct Endpoint {
     /// Runs the protocol stack, whose state is in `view`.
     host: Host<Standard<SocketPeer>>,
     lifecycle: Lifecycle,
-    roll_call: RollCall,
-    turnover: Turnover,
     transport: Transport,
     services: Services,
     events: EventSink,
@@ -131,8 +128,6 @@ impl Endpoint {
         view: NodeView,
         host: Host<Standard<SocketPeer>>,
         lifecycle: Lifecycle,
-        roll_call: RollCall,
-        turnover: Turnover,
         transport: Transport,
         services: Services,
     ) -> Self {
@@ -142,8 +137,6 @@ impl Endpoint {
             view,
             host,
             lifecycle,
-            roll_call,
-            turnover,
             transport,
             services,
             events,

@@ -7,8 +7,10 @@ use core::time::Duration;
 
 use super::Message;
 use super::config::TICK;
+use super::context::Cx;
 use super::lifecycle::LifecycleView;
-use super::view::NodeView;
+use super::services::Service;
+use super::view::{MemberChange, NodeView};
 use crate::driver::{Host, Input};
 use crate::protocols::membership;
 use crate::protocols::roll_call::{self, Request, Settings, Verdict};
@@ -59,22 +61,12 @@ impl RollCall {
         self.is_outnumbered
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        self.host.deadline()
-    }
-
-    pub(super) fn review(&mut self, view: &NodeView, transport: &mut Transport) {
-        if let Some(call) = view.list().and_then(roll_call::needed) {
-            self.step(view, transport, Event::Request(call));
-        }
-    }
-
     /// After an outage, reports to each lost member that this node has declared it failed. A
     /// running member then refutes the report.
     ///
     /// A verdict of failure is not gossiped, and the membership protocol recalls only one member at
     /// a time. That is too slow for a node that has lost many.
-    pub(super) fn recall(&mut self, lifecycle: LifecycleView<'_>, transport: &mut Transport) {
+    fn recall(&mut self, lifecycle: LifecycleView<'_>, transport: &mut Transport) {
         let Some(list) = lifecycle.view.list() else { return };
         let lost = lifecycle.lost_members();
         for _ in 0..lost.len().min(RECALLS) {
@@ -89,15 +81,6 @@ impl RollCall {
         }
     }
 
-    pub(super) fn on_timeout(&mut self, view: &NodeView, transport: &mut Transport) {
-        if let Some(timer) = self.host.pop_due(view.now) {
-            // Count the next timeout from now. Even if this process was paused, the members then
-            // have a whole period to reply.
-            self.host.ignore_lateness();
-            self.step(view, transport, timer);
-        }
-    }
-
     pub(super) fn on_message(
         &mut self,
         view: &NodeView,
@@ -109,17 +92,6 @@ impl RollCall {
             && self.is_calling()
         {
             self.step(view, transport, Event::Message { from, message: message.kind });
-        }
-    }
-
-    pub(super) fn on_list_notice(
-        &mut self,
-        view: &NodeView,
-        transport: &mut Transport,
-        notice: &membership::Notice<SocketPeer>,
-    ) {
-        if let membership::Notice::Recovered(id) = *notice {
-            self.step(view, transport, Event::Request(Request::Recovered(id)));
         }
     }
 
@@ -150,5 +122,33 @@ impl RollCall {
         }
         self.is_outnumbered |= machine.is_outnumbered();
         self.is_outnumbered &= !machine.has_enough_replies();
+    }
+}
+
+impl Service for RollCall {
+    fn deadline(&self, _: &NodeView) -> Option<Duration> {
+        self.host.deadline()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        if let Some(timer) = self.host.pop_due(cx.now) {
+            // Count the next timeout from now. Even if this process was paused, the members then
+            // have a whole period to reply.
+            self.host.ignore_lateness();
+            self.step(cx.view, cx.transport, timer);
+        }
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        if let membership::Notice::Recovered(id) = change.notice {
+            self.step(cx.view, cx.transport, Event::Request(Request::Recovered(id)));
+        }
+    }
+
+    fn review(&mut self, cx: &mut Cx<'_>) {
+        if let Some(call) = cx.view.list().and_then(roll_call::needed) {
+            self.step(cx.view, cx.transport, Event::Request(call));
+        }
+        self.recall(cx.lifecycle, cx.transport);
     }
 }

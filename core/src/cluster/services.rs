@@ -41,7 +41,9 @@ use self::size::Estimator;
 use self::topics::TopicsService;
 use super::context::Cx;
 use super::lifecycle::LifecycleView;
-use super::view::NodeView;
+use super::roll_call::RollCall;
+use super::turnover::Turnover;
+use super::view::{MemberChange, NodeView};
 use super::{Member, Message};
 use crate::SocketPeer;
 use crate::driver::Recordable;
@@ -56,8 +58,11 @@ pub(crate) trait Service {
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>);
 
-    /// Called when the state of a member may have changed.
-    fn on_member(&mut self, _cx: &mut Cx<'_>, _id: SocketPeer) {}
+    /// Called when a member has changed. The view and the life cycle already show the change.
+    fn on_member(&mut self, _cx: &mut Cx<'_>, _change: &MemberChange) {}
+
+    /// Called when an outage may have begun or ended.
+    fn on_outage(&mut self, _cx: &mut Cx<'_>) {}
 
     /// Called before [`review`](Self::review) if any member may have changed, or has dropped off
     /// the member list.
@@ -67,6 +72,9 @@ pub(crate) trait Service {
     /// not visit all members.
     fn review(&mut self, _cx: &mut Cx<'_>) {}
 
+    /// Called when the application sets a hard deadline for leaving: `end`, which is `timeout` from now.
+    fn on_deadline(&mut self, _end: Duration, _timeout: Duration) {}
+
     /// Called when the node begins to leave, so that the service sends its outstanding data. A node
     /// may begin to leave before it has joined. If the join then completes, this is called again.
     fn flush(&mut self, _cx: &mut Cx<'_>) {}
@@ -74,6 +82,11 @@ pub(crate) trait Service {
     /// Whether the service has nothing left to wait for before the node leaves.
     fn is_flushed(&self, _lifecycle: LifecycleView<'_>) -> bool {
         true
+    }
+
+    /// Whether a leaving node should stay past its timeout, because others are catching up.
+    fn is_draining(&self, _lifecycle: LifecycleView<'_>) -> bool {
+        false
     }
 
     /// Called when the node stops. `after_flush` is `false` if it is aborted.
@@ -101,6 +114,8 @@ pub struct Unflushed {
 }
 
 pub(super) struct Services {
+    pub(super) roll_call: RollCall,
+    pub(super) turnover: Turnover,
     pub(super) collecting: CollectingService,
     pub(super) broadcast: Broadcast,
     pub(super) map: MapService,
@@ -125,19 +140,16 @@ impl Services {
     ) -> Self {
         let config = &view.config;
         let (placements, keys, search, size) = Default::default();
-        let topics = TopicsService::new(config);
-        let queries = QueriesService::new(config);
-        let gauges = GaugesService::new(config);
-        let collecting = CollectingService::new(config, seed);
-        let reachability = ReachabilityService::new(seed.rotate_left(7));
         Self {
-            collecting,
+            roll_call: RollCall::new(view, seed.rotate_right(4)),
+            turnover: Turnover::new(view, seed.rotate_right(8)),
+            collecting: CollectingService::new(config, seed),
             broadcast,
             map,
-            topics,
-            queries,
-            gauges,
-            reachability,
+            topics: TopicsService::new(config),
+            queries: QueriesService::new(config),
+            gauges: GaugesService::new(config),
+            reachability: ReachabilityService::new(seed.rotate_left(7)),
             hosting,
             placements,
             keys,
@@ -146,40 +158,36 @@ impl Services {
         }
     }
 
-    pub(super) fn all(&self) -> [&dyn Service; 9] {
-        let Self {
-            collecting,
-            broadcast,
-            map,
-            topics,
-            queries,
-            gauges,
-            reachability,
-            hosting,
-            placements,
-            keys: _,
-            search: _,
-            size: _,
-        } = self;
-        [collecting, broadcast, map, topics, queries, gauges, reachability, hosting, placements]
+    pub(super) fn all(&self) -> [&dyn Service; 11] {
+        [
+            &self.roll_call,
+            &self.turnover,
+            &self.collecting,
+            &self.broadcast,
+            &self.map,
+            &self.topics,
+            &self.queries,
+            &self.gauges,
+            &self.reachability,
+            &self.hosting,
+            &self.placements,
+        ]
     }
 
-    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 9] {
-        let Self {
-            collecting,
-            broadcast,
-            map,
-            topics,
-            queries,
-            gauges,
-            reachability,
-            hosting,
-            placements,
-            keys: _,
-            search: _,
-            size: _,
-        } = self;
-        [collecting, broadcast, map, topics, queries, gauges, reachability, hosting, placements]
+    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 11] {
+        [
+            &mut self.roll_call,
+            &mut self.turnover,
+            &mut self.collecting,
+            &mut self.broadcast,
+            &mut self.map,
+            &mut self.topics,
+            &mut self.queries,
+            &mut self.gauges,
+            &mut self.reachability,
+            &mut self.hosting,
+            &mut self.placements,
+        ]
     }
 
     /// Returns the service protocols that can be recorded, each with an empty trace section that
@@ -252,6 +260,7 @@ impl Services {
             Frame::Extension(Extension::Complaint { is_late }) => {
                 self.collecting.on_complaint(cx.view, from, is_late)
             }
+            Frame::Extension(Extension::AgesAsk(it)) => self.turnover.ages.on_ask(cx, from, &it),
             Frame::Extension(Extension::Resignation) => {
                 self.collecting.on_resignation(cx.view, from)
             }

@@ -8,7 +8,7 @@ use super::config::TICK;
 use super::context::Cx;
 use super::event::sink::EventSink;
 use super::lifecycle::Lifecycle;
-use super::view::NodeView;
+use super::view::{MemberChange, NodeView};
 use super::{Config, Event, Metrics};
 use crate::SocketPeer;
 use crate::driver::Host;
@@ -73,9 +73,9 @@ impl Fixture {
     }
 
     /// Marks a member as failed in the node's view.
-    pub(crate) fn fail(&mut self, member: u16) {
+    pub(crate) fn fail(&mut self, member: u16) -> MemberChange {
         let notice = Notice::Failed { peer: peer(member), cause: Cause::Silence };
-        self.view.on_list_notice(&mut EventSink::default(), &notice);
+        self.view.on_list_notice(&mut EventSink::default(), &notice).expect("it is a change")
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<Event> {

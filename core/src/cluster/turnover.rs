@@ -14,15 +14,20 @@ use core::time::Duration;
 use self::ages::AgeFetcher;
 use self::departure::Announcement;
 use self::replacement::Replacer;
+use super::Message;
 use super::context::Cx;
-use super::view::NodeView;
-use crate::{Change, SocketPeer};
+use super::services::Service;
+use super::view::{MemberChange, NodeView};
+use crate::protocols::departure::Request::Leave;
+use crate::protocols::replacement::Request::Heard;
+use crate::stacks::provider::Message::List;
+use crate::{Event, SocketPeer};
 
 /// The most members that are asked at a time, so that their replies fit into a socket's receive buffer.
 const WINDOW: u32 = 512;
 
 pub(super) struct Turnover {
-    pub(super) departure: Announcement,
+    departure: Announcement,
     pub(super) ages: AgeFetcher,
     pub(super) replacement: Replacer,
 }
@@ -36,18 +41,54 @@ impl Turnover {
         }
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        self.departure.deadline().into_iter().chain(self.ages.deadline()).min()
+    /// Reads a message before the member list handles it.
+    pub(super) fn observe(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: &Message) {
+        let Message::Neighbors(List(message)) = message else { return };
+        self.departure.on_list_message(cx, from, message);
+        self.ages.on_list_message(cx, from, message);
+        self.replacement.on_list_message(cx, from, message);
     }
 
-    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+    /// Notes that a frame has arrived from `member`.
+    #[inline]
+    pub(super) fn on_heard(&mut self, cx: &mut Cx<'_>, member: SocketPeer) {
+        if self.replacement.protocol.machine.is_silent(&member) {
+            self.replacement.request(cx, Heard(member));
+        }
+    }
+
+    pub(super) fn on_joined(&mut self, cx: &mut Cx<'_>) {
+        self.replacement.seek(cx);
+    }
+
+    /// Begins to announce the departure. The first round is sent even after the deadline.
+    pub(super) fn announce(&mut self, cx: &mut Cx<'_>) {
+        if cx.view.list().is_some() {
+            self.departure.protocol.step(cx, Event::Request(Leave));
+            self.departure.on_timeout(cx);
+        }
+    }
+
+    pub(super) fn is_announcing(&self) -> bool {
+        self.departure.protocol.machine.is_announcing()
+    }
+}
+
+impl Service for Turnover {
+    fn deadline(&self, view: &NodeView) -> Option<Duration> {
+        self.departure.deadline(view).into_iter().chain(self.ages.deadline()).min()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         self.departure.on_timeout(cx);
         self.ages.on_timeout(cx);
     }
 
-    /// Reports that a member has become live, or has ceased to be.
-    pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
-        self.departure.on_neighbor(cx, change);
-        self.replacement.on_neighbor(cx, change);
+    fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        self.replacement.note_arrival(cx, change);
+        if let Some(change) = change.of_neighbors() {
+            self.departure.protocol.on_neighbor(cx, change);
+            self.replacement.protocol.on_neighbor(cx, change);
+        }
     }
 }

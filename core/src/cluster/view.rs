@@ -5,6 +5,7 @@
 //! protocol, which maintains the full *member list*. A *client* keeps a copy of a member's list. A
 //! node in an *overlay* knows only a few neighbours, its *partial view*.
 
+mod change;
 mod roster;
 mod separations;
 mod summary;
@@ -15,6 +16,7 @@ use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+pub(super) use self::change::MemberChange;
 use self::roster::Roster;
 use self::separations::Separations;
 use self::summary::Summary;
@@ -66,6 +68,10 @@ pub(crate) struct NodeView {
     /// Whether the application still runs shards of some placement. If so, the node may send
     /// queries even while it is leaving.
     pub(super) runs_shards: bool,
+    /// When a leaving node stops waiting for others, even if they make progress.
+    pub(super) drain_until: Duration,
+    /// The hard deadline of the departure. Both times are `Duration::MAX` until the application sets one.
+    pub(super) leave_by: Duration,
 }
 
 impl NodeView {
@@ -91,6 +97,8 @@ impl NodeView {
             reported: BTreeSet::new(),
             separations,
             runs_shards: false,
+            drain_until: Duration::MAX,
+            leave_by: Duration::MAX,
         }
     }
 
@@ -247,23 +255,12 @@ impl NodeView {
         self.system_time = time;
     }
 
-    /// The failed member that this notice brings back, if any. Ask before applying the notice.
-    pub(super) fn returned_member(
-        &self,
-        notice: &membership::Notice<SocketPeer>,
-    ) -> Option<SocketPeer> {
-        use membership::Notice::{Joined, Recovered};
-        let (Joined(id) | Recovered(id)) = *notice else { return None };
-        (self.get(id)?.state == MemberState::Failed).then_some(id)
-    }
-
-    /// Applies a notice of the member list, and emits its event. Returns the member that has
-    /// changed, if any.
+    /// Applies a notice of the member list, and emits its event. Returns the change, if there is one.
     pub(super) fn on_list_notice(
         &mut self,
         events: &mut EventSink,
         notice: &membership::Notice<SocketPeer>,
-    ) -> Option<SocketPeer> {
+    ) -> Option<MemberChange> {
         use MemberState::{Alive, Failed, Left, Suspected};
         use membership::Notice;
         // The membership protocol may have changed the member again since it emitted this notice,
@@ -279,6 +276,7 @@ impl NodeView {
             Notice::Failed { peer, cause } => (Event::Failed, peer, (Failed, Some(cause))),
             _ => return None,
         };
+        let before = self.at(id.address()).cloned();
         let member = self.change(id, change);
         if let Notice::Joined(_) = notice {
             self.reported.remove(&id);
@@ -289,7 +287,7 @@ impl NodeView {
             self.list().and_then(|list| list.member(&id)).is_some_and(|it| it.version > 0);
         let is_new = member.is_live() && is_described && self.reported.insert(id);
         self.report(events, if is_new { Event::Joined } else { event }, member);
-        Some(id)
+        Some(MemberChange { id, notice: notice.clone(), before })
     }
 
     /// Emits an event about `member`. Does nothing unless the member is in `reported`, so that
@@ -312,20 +310,21 @@ impl NodeView {
         events: &mut EventSink,
         metrics: &mut Metrics,
         notice: overlay::Notice<SocketPeer>,
-    ) -> Option<SocketPeer> {
+    ) -> Option<MemberChange> {
         use neighbor_management::Notice::{Failed, Left, Refused};
         use overlay::Notice::{Adoption, Neighbors, Shuffle, Walk};
         let is_new = |id: SocketPeer| !id.is_contact() && self.get(id).is_none_or(Member::is_live);
         match notice {
             Neighbors(Failed(id)) | Shuffle(cyclon::Notice::Failed(id)) if is_new(id) => {
-                events.push(Event::Failed(
-                    self.change(id, (MemberState::Failed, Some(Cause::Silence))),
-                ));
-                return Some(id);
+                let cause = Cause::Silence;
+                events.push(Event::Failed(self.change(id, (MemberState::Failed, Some(cause)))));
+                let notice = membership::Notice::Failed { peer: id, cause };
+                return Some(MemberChange { id, notice, before: None });
             }
             Neighbors(Left(id)) if is_new(id) => {
                 events.push(Event::Left(self.change(id, (MemberState::Left, None))));
-                return Some(id);
+                let notice = membership::Notice::Left(id);
+                return Some(MemberChange { id, notice, before: None });
             }
             Neighbors(Refused { refusal, .. }) => metrics.refuse(refusal),
             Walk(random_walk::Notice::Refused { refusal, .. }) => metrics.refuse(refusal),
@@ -408,7 +407,8 @@ mod tests {
         view.advance(Duration::from_secs(5));
         view.reported.insert(peer(2));
         let failure = membership::Notice::Failed { peer: peer(2), cause: Cause::Restart };
-        assert_eq!(view.on_list_notice(&mut events, &failure), Some(peer(2)));
+        let change = view.on_list_notice(&mut events, &failure).expect("a change");
+        assert_eq!(change.of_neighbors(), Some(crate::Change::Down(peer(2))));
         let Some(Event::Failed(member)) = events.queue.pop() else { panic!("no event") };
         assert_eq!(
             (member.cause, member.changed),

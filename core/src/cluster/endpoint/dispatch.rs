@@ -3,8 +3,7 @@
 //!
 //! The *protocol stack*, also called the machine, runs membership, broadcast and search. The *life
 //! cycle* handles joining and leaving. The *roll call* probes members quickly when many seem to
-//! have failed at once. A *notice* is a protocol's output to the local node, and a *segment* is a
-//! datagram-sized unit of broadcast data.
+//! have failed at once. A *notice* is a protocol's output to the local node.
 
 use core::net::SocketAddr;
 use core::slice;
@@ -97,7 +96,7 @@ impl Endpoint {
     ) {
         self.adjust_flow();
         let now = self.view.now;
-        let accepts_chunks = !self.services.broadcast.inbound.is_full();
+        let accepts_chunks = self.services.broadcast.accepts_chunks();
         let receive = |(sender, frame): (SocketPeer, _)| {
             self.transport.receive(now, sender.address(), frame, accepts_chunks)
         };
@@ -121,9 +120,8 @@ impl Endpoint {
 
     fn receive_frames(&mut self, from: SocketPeer) {
         self.lifecycle.connectivity.on_heard(&self.view);
-        if self.turnover.replacement.is_silent(from) {
-            self.with_turnover(|it, cx| it.replacement.on_heard(cx, from));
-        }
+        let (services, cx) = &mut self.parts();
+        services.turnover.on_heard(cx, from);
         while let Some(frame) = self.transport.poll_frame(self.view.now, from) {
             self.receive(from, frame);
         }
@@ -145,7 +143,6 @@ impl Endpoint {
             Frame::Extension(it @ (Status { .. } | Inquiry { .. } | Vouch { .. })) => {
                 self.lifecycle.on_extension(&self.view, &mut self.transport, from, it);
             }
-            Frame::Extension(Extension::AgesAsk(entries)) => self.answer_ages(from, &entries),
             Frame::Extension(Extension::Ages(ages)) => self.receive_ages(from, &ages),
             Frame::Extension(Extension::Replacement(it)) => self.receive_replacement(from, it),
             _ => {
@@ -169,49 +166,16 @@ impl Endpoint {
         else {
             return;
         };
-        self.roll_call.on_message(view, transport, from, &message);
-        if !services.broadcast.history.observe(view, from, &message) {
+        services.roll_call.on_message(view, transport, from, &message);
+        if !services.broadcast.observe(view, from, &message) {
             return;
         }
         if !Standard::is_reliable(&message) {
-            self.inspect_for_turnover(from, &message);
+            let (services, cx) = &mut self.parts();
+            services.turnover.observe(cx, from, &message);
             self.pass_message(from, message);
         } else {
             self.receive_segment(from, message);
-        }
-    }
-
-    #[inline]
-    pub(super) fn receive_segment(&mut self, from: SocketPeer, segment: Message) {
-        let inbound = &mut self.services.broadcast.inbound;
-        if let Some(segment) = inbound.admit(&mut self.metrics, from, segment) {
-            self.pass_segment(from, segment);
-        }
-    }
-
-    /// Begins a new turn of the event loop. Each turn delivers only a limited number of broadcasts,
-    /// and queues the remaining segments. This method continues with the queued segments.
-    pub(super) fn begin_turn(&mut self) {
-        self.services.broadcast.inbound.begin_turn();
-        while let Some((from, segment)) = self.services.broadcast.inbound.pop() {
-            self.adjust_flow();
-            self.pass_segment(from, segment);
-            self.drain();
-        }
-    }
-
-    fn pass_segment(&mut self, from: SocketPeer, segment: Message) {
-        match self.services.broadcast.backpressure.must_discard(&self.view, &self.events) {
-            true => self.metrics.discarded_segments += 1,
-            false => self.pass_message(from, segment),
-        }
-    }
-
-    pub(super) fn adjust_flow(&mut self) {
-        if let Some(request) =
-            self.services.broadcast.backpressure.adjust(&self.view, &mut self.events)
-        {
-            self.request(request);
         }
     }
 
@@ -262,10 +226,7 @@ impl Endpoint {
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.with_view(view).add_sought_name(&to, &mut message);
             lifecycle.outdated.withhold(&to, &mut message);
-            services.broadcast.history.restrict(view, &to, &mut message);
-            let remaining = services.broadcast.lingering.hold_back(view, &to, &message);
-            let frame = services.broadcast.with_fingerprint(view, &to, &message);
-            let frame = frame.unwrap_or(Frame::Machine(message));
+            let (frame, remaining) = services.broadcast.frame(view, &to, message);
             lifecycle.with_view(view).send(transport, remaining.as_deref().unwrap_or(&to), frame);
         }
         lifecycle.observe(view, transport);
@@ -321,22 +282,15 @@ impl Endpoint {
         }
     }
 
+    /// Applies a change of a member to the view and the life cycle, and then reports it to each service.
     fn on_neighbors(&mut self, notice: provider::Notice<SocketPeer>) {
         use provider::Notice::{List, OtherProvider, Overlay, Size};
-        if let List(notice) = &notice {
-            self.report_to_turnover(notice);
-        }
         let Self { view, lifecycle, transport, events, metrics, .. } = self;
         let mut changed = None;
         match notice {
             List(notice) => {
-                let returned = view.returned_member(&notice);
                 changed = view.on_list_notice(events, &notice);
                 lifecycle.on_list_notice(view, transport, events, &notice);
-                self.roll_call.on_list_notice(view, transport, &notice);
-                if let Some(id) = returned {
-                    self.services.map.currency.on_returned(lifecycle.with_view(view), id);
-                }
             }
             Overlay(partial_view::Notice::Overlay(notice)) => {
                 changed = view.on_overlay_notice(events, metrics, notice)
@@ -351,8 +305,8 @@ impl Endpoint {
             }
             Overlay(_) | Size(_) => {}
         }
-        if let Some(id) = changed {
-            self.each_service(|service, cx| service.on_member(cx, id));
+        if let Some(change) = changed {
+            self.each_service(|service, cx| service.on_member(cx, &change));
         }
     }
 
@@ -365,8 +319,6 @@ impl Endpoint {
         self.lifecycle.review(&self.view, &mut self.transport);
         self.lifecycle.review_names(&self.view, &mut self.transport, &mut self.events);
         self.follow_lifecycle();
-        self.roll_call.review(&self.view, &mut self.transport);
-        self.roll_call.recall(self.lifecycle.with_view(&self.view), &mut self.transport);
         let has_changed = self.view.take_change();
         if has_changed {
             self.lifecycle.review_members(&self.view);
@@ -393,22 +345,23 @@ impl Endpoint {
         }
         // Failed members may be removed for good (*forgotten*) only while a majority is live.
         // During a roll call, that majority is in doubt, so wait for the result.
-        if !self.roll_call.is_calling() {
+        if !self.services.roll_call.is_calling() {
             let expired = self.lifecycle.expired(&self.view);
             self.announce_departures(&expired);
         }
-        self.with_turnover(|it, cx| it.replacement.review(cx));
-        self.forget_replaced();
+        self.review_replacement();
     }
 
+    /// Fires the roll call's timer before those of the other services, which should see its verdicts.
     pub(super) fn continue_roll_call(&mut self) {
-        self.roll_call.on_timeout(&self.view, &mut self.transport);
+        let (services, cx) = &mut self.parts();
+        services.roll_call.on_timeout(cx);
         let outage = &mut self.lifecycle.connectivity.outage;
-        if outage.is_outnumbered != self.roll_call.is_outnumbered() {
-            outage.is_outnumbered = self.roll_call.is_outnumbered();
-            self.services.map.currency.detect_outage(self.lifecycle.with_view(&self.view));
+        if outage.is_outnumbered != self.services.roll_call.is_outnumbered() {
+            outage.is_outnumbered = self.services.roll_call.is_outnumbered();
+            self.each_service(|service, cx| service.on_outage(cx));
         }
-        while let Some((member, verdict)) = self.roll_call.poll_verdict(&self.view) {
+        while let Some((member, verdict)) = self.services.roll_call.poll_verdict(&self.view) {
             self.pass_message(member, verdict);
         }
     }
@@ -432,15 +385,13 @@ impl Endpoint {
             is_answering: machine.leaving.is_flushing()
                 && (self.services.queries.is_answering(&self.view) || self.view.runs_shards),
             is_flushed,
-            is_draining: self.services.topics.is_draining(self.lifecycle_view())
-                || !self.services.map.catching_up(self.view.now).is_empty()
-                || self.services.placements.is_draining(self.lifecycle_view()),
-            is_announcing: self.turnover.departure.is_running(),
+            is_draining: self.services.all().iter().any(|it| it.is_draining(self.lifecycle_view())),
+            is_announcing: self.services.turnover.is_announcing(),
         };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));
         if self.lifecycle_view().machine.leaving.is_announcing()
-            && !self.turnover.departure.is_running()
+            && !self.services.turnover.is_announcing()
             && self.transport.datagrams.waiting() == 0
         {
             self.request_lifecycle(lifecycle::Request::Close);
@@ -455,7 +406,8 @@ impl Endpoint {
                 lifecycle::Notice::Joined => {
                     let former = self.lifecycle.on_joined(&self.view);
                     self.announce_departures(former.as_slice());
-                    self.with_turnover(|it, cx| it.replacement.on_joined(cx));
+                    let (services, cx) = &mut self.parts();
+                    services.turnover.on_joined(cx);
                     self.review();
                     self.continue_lifecycle();
                 }
@@ -467,7 +419,8 @@ impl Endpoint {
                 lifecycle::Notice::Leave => {
                     self.each_service(|service, cx| service.close(cx, true));
                     self.flush_paths(false);
-                    self.with_turnover(|it, cx| it.departure.begin(cx));
+                    let (services, cx) = &mut self.parts();
+                    services.turnover.announce(cx);
                     self.request(Request::leave());
                 }
                 // `Lifecycle::on_list_message` consumes these replies itself.

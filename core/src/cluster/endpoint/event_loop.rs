@@ -6,7 +6,6 @@ use core::time::Duration;
 
 use super::{Endpoint, Output};
 use crate::cluster::event::messages::Messages;
-use crate::cluster::turnover::Turnover;
 use crate::cluster::{EndpointBuilder, Event, roll_call};
 use crate::driver::transmit::Transmits;
 use crate::driver::{Dropped, MAX_TIMERS, SendFailure, Transmit};
@@ -53,8 +52,6 @@ impl Endpoint {
             (must_adjust || can_dequeue).then_some(self.view.now),
             self.host.deadline(),
             self.lifecycle.deadline(),
-            self.roll_call.deadline(),
-            self.turnover.deadline(),
             self.transport.deadline(),
         ];
         let services = self.services.all().map(|service| service.deadline(&self.view));
@@ -93,7 +90,6 @@ impl Endpoint {
             }
         }
         self.continue_roll_call();
-        self.with_turnover(Turnover::on_timeout);
         if let Some(source) = self.transport.datagrams.poll_unreachable() {
             self.lifecycle.connectivity.on_unreachable(now, &mut self.events, source);
         }

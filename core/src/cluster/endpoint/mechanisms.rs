@@ -29,5 +29,5 @@ pub fn used_by(node: &Endpoint) -> Mechanisms {
 /// Whether a leaving node has the last complete replica of the map, and stays for another replica.
 #[must_use]
 pub fn awaits_replica(node: &Endpoint) -> bool {
-    !node.services.map.catching_up(node.view.now).is_empty()
+    !node.services.map.catching_up(&node.view).is_empty()
 }

@@ -12,6 +12,7 @@ use core::time::Duration;
 use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::config::{millionths, ticks};
+use crate::cluster::services::Service;
 use crate::cluster::services::keys::{KeyJobs, with_keys};
 use crate::cluster::{
     Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed, Unflushed,
@@ -158,7 +159,7 @@ impl Endpoint {
     ) -> Result<Vec<Member>, ForgetError> {
         self.view.advance(now);
         let failed = self.lifecycle_view().all_to_forget(force)?;
-        if self.roll_call.is_calling() && !force {
+        if self.services.roll_call.is_calling() && !force {
             return Err(ForgetError::Probing);
         }
         Ok(self.forget_members(failed))
@@ -274,13 +275,10 @@ impl Endpoint {
     /// datagrams are sent. Then check [`flushed`](Self::flushed) and [`unflushed`](Self::unflushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
         let is_late = self.lifecycle_view().machine.leaving.has_begun();
-        let departure = now.saturating_add(timeout);
-        let deadline = if is_late { departure } else { now };
-        self.services.topics.stop_draining_at(deadline, departure);
-        self.services.map.stop_draining_at(deadline);
-        self.services.placements.stop_draining_at(deadline);
-        self.services.placements.schedule_last_stops(departure, timeout);
-        self.turnover.departure.end_by(departure);
+        let end = now.saturating_add(timeout);
+        self.view.leave_by = self.view.leave_by.min(end);
+        self.view.drain_until = self.view.drain_until.min(if is_late { end } else { now });
+        self.each_service(|service, _| service.on_deadline(end, timeout));
         self.drain_and_leave(now, timeout);
     }
 
@@ -305,7 +303,7 @@ impl Endpoint {
     pub fn catching_up(&self) -> Vec<Member> {
         let topics = &self.services.topics;
         let all = topics.is_draining(self.lifecycle_view()).then(|| topics.machine().catching_up());
-        let mut ids = self.services.map.catching_up(self.view.now);
+        let mut ids = self.services.map.catching_up(&self.view);
         ids.extend(all.into_iter().flatten().map(|(id, _)| id));
         ids.sort_unstable();
         ids.dedup();

@@ -46,7 +46,7 @@ use crate::cluster::context::Cx;
 use crate::cluster::event::messages::Messages;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{
     Capability, Event, Message, Metrics, Request, Requirement, Warning, reach_message,
 };
@@ -120,6 +120,30 @@ impl Broadcast {
             backpressure,
             recent: Recent::new(view.config.budget()),
         }
+    }
+
+    /// Whether the transport may accept more data.
+    pub(crate) fn accepts_chunks(&self) -> bool {
+        !self.inbound.is_full()
+    }
+
+    /// Inspects an incoming message. Returns whether the protocol stack should get it.
+    pub(crate) fn observe(&mut self, view: &NodeView, from: SocketPeer, message: &Message) -> bool {
+        self.history.observe(view, from, message)
+    }
+
+    /// Frames an outgoing message. Also returns the recipients, if they are not all of `to`.
+    #[inline]
+    pub(crate) fn frame(
+        &mut self,
+        view: &NodeView,
+        to: &[SocketPeer],
+        mut message: Message,
+    ) -> (Frame, Option<Vec<SocketPeer>>) {
+        self.history.restrict(view, to, &mut message);
+        let remaining = self.lingering.hold_back(view, to, &message);
+        let frame = self.with_fingerprint(view, to, &message);
+        (frame.unwrap_or(Frame::Machine(message)), remaining)
     }
 
     /// Admits a message and returns its sequence number. The caller must pass the message to the
@@ -475,7 +499,7 @@ impl Service for Broadcast {
         }
     }
 
-    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+    fn on_member(&mut self, cx: &mut Cx<'_>, &MemberChange { id, .. }: &MemberChange) {
         self.confirming.on_member(cx.view, id);
     }
 

@@ -42,7 +42,7 @@ use super::machine::ServiceMachine;
 use crate::cluster::Config;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::protocols::collecting::{Collecting, Handover, Message, Notice, Request};
 use crate::transport::frame::{Extension, Frame};
 use crate::transport::path::Class;
@@ -207,7 +207,7 @@ impl Service for CollectingService {
         }
     }
 
-    fn on_member(&mut self, _: &mut Cx<'_>, _: SocketPeer) {
+    fn on_member(&mut self, _: &mut Cx<'_>, _: &MemberChange) {
         self.invalidate();
     }
 

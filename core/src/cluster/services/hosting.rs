@@ -66,7 +66,7 @@ use crate::cluster::Capability;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::driver::Recordable;
 use crate::protocols::negotiation::{Message, Negotiation, ProtocolId, Request};
 use crate::subject::Subject;
@@ -289,7 +289,7 @@ impl Service for Hosting {
         self.advance(cx);
     }
 
-    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+    fn on_member(&mut self, cx: &mut Cx<'_>, &MemberChange { id, .. }: &MemberChange) {
         if !self.runners.is_empty() {
             self.track(cx, id);
             self.advance(cx);

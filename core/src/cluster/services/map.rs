@@ -64,7 +64,7 @@ use super::machine::ServiceMachine;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Config, Member, Metrics, Requirement, Stale, Warning};
 use crate::protocols::currency::Status;
 use crate::protocols::fanout::Route;
@@ -166,12 +166,8 @@ impl MapService {
     }
 
     /// The members for which a leaving node stays beyond the timeout of its flush.
-    pub(crate) fn catching_up(&self, now: Duration) -> Vec<SocketPeer> {
-        self.leaving.awaited(&self.currency, now)
-    }
-
-    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
-        self.leaving.end_by(deadline);
+    pub(crate) fn catching_up(&self, view: &NodeView) -> Vec<SocketPeer> {
+        self.leaving.awaited(view, &self.currency)
     }
 
     pub(crate) fn write(
@@ -474,6 +470,31 @@ impl MapService {
         }
     }
 
+    fn update_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        self.confirmations.on_member(cx.view, id);
+        self.routing.invalidate();
+        self.polling.on_member(cx.view, id, self.writes());
+        self.leaving.on_member(cx.view, &self.currency, id);
+        self.currency.on_member(cx, id);
+        let mut has_hidden = false;
+        for (key, is_live) in self.owners.update(cx.view, id) {
+            self.changes += 1;
+            self.watches.on_change(key, !is_live, is_live);
+            has_hidden |= !is_live;
+        }
+        if cx.view.get(id).is_some_and(|it| it.cause.is_some()) {
+            self.currency.detect_outage(cx.lifecycle);
+        }
+        // Watches see the hidden entries as deletes. The owner may only seem to have failed because
+        // this node is cut off. In that case, the watches must report the replica as stale before
+        // they report the deletes.
+        if has_hidden && !self.watches.is_stale() {
+            self.update_freshness(cx.lifecycle);
+        }
+        self.follow_currency(cx);
+        self.storage.iter_mut().for_each(Storage::note_members);
+    }
+
     fn on_compared(&mut self, cx: &mut Cx<'_>, result: Comparison) {
         if result == Comparison::Incomplete {
             self.incomplete_repairs += 1;
@@ -536,33 +557,19 @@ impl Service for MapService {
         self.askers.acknowledge(cx, self.protocol.machine.replica(), self.storage.as_ref());
     }
 
-    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
-        self.confirmations.on_member(cx.view, id);
-        self.routing.invalidate();
-        self.polling.on_member(cx.view, id, self.writes());
-        self.leaving.on_member(cx.view, &self.currency, id);
-        self.currency.on_member(cx, id);
-        let mut has_hidden = false;
-        for (key, is_live) in self.owners.update(cx.view, id) {
-            self.changes += 1;
-            self.watches.on_change(key, !is_live, is_live);
-            has_hidden |= !is_live;
+    fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        if change.has_returned() {
+            self.currency.on_returned(cx.lifecycle, change.id);
         }
-        if cx.view.get(id).is_some_and(|it| it.cause.is_some()) {
-            self.currency.detect_outage(cx.lifecycle);
-        }
-        // Watches see the hidden entries as deletes. The owner may only seem to have failed because
-        // this node is cut off. In that case, the watches must report the replica as stale before
-        // they report the deletes.
-        if has_hidden && !self.watches.is_stale() {
-            self.update_freshness(cx.lifecycle);
-        }
-        self.follow_currency(cx);
-        self.storage.iter_mut().for_each(Storage::note_members);
+        self.update_member(cx, change.id);
+    }
+
+    fn on_outage(&mut self, cx: &mut Cx<'_>) {
+        self.currency.detect_outage(cx.lifecycle);
     }
 
     fn review_members(&mut self, cx: &mut Cx<'_>) {
-        self.owners.ids().into_iter().for_each(|id| self.on_member(cx, id));
+        self.owners.ids().into_iter().for_each(|id| self.update_member(cx, id));
         self.storage.iter_mut().for_each(Storage::note_members);
     }
 
@@ -604,6 +611,10 @@ impl Service for MapService {
             && !is_unsent
             && !is_serving
             && self.currency.machine().may_leave()
+    }
+
+    fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
+        !self.catching_up(lifecycle.view).is_empty()
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {

@@ -80,7 +80,7 @@ use super::queries::QueriesService;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Config, Member, SendError, Warning};
 use crate::driver::Recordable;
 use crate::protocols::handover::{Envelope, Leg, Request};
@@ -106,8 +106,6 @@ pub(crate) struct Placements {
     /// The placement and the shard of each job that is not finished.
     unfinished: BTreeMap<JobId, (Subject, Shard)>,
     last_job_id: u64,
-    /// When a leaving node stops waiting for its shards, even if they are still moving.
-    firm_deadline: Option<Duration>,
     /// When to stop the remaining shards, so that they can be stored before a firm deadline.
     last_stops_at: Option<Duration>,
     is_closed: bool,
@@ -269,24 +267,6 @@ impl Placements {
         self.servers.values().any(Server::runs_shards)
     }
 
-    /// Whether a leaving node should stay past its timeout, because shards are moving or stopping.
-    pub(crate) fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
-        lifecycle.machine.leaving.is_flushing()
-            && self.firm_deadline.is_none_or(|deadline| lifecycle.view.now < deadline)
-            && self.servers.values().any(|it| it.delays_departure(lifecycle))
-    }
-
-    /// Sets a firm deadline for the departure, unless there is an earlier one.
-    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
-        self.firm_deadline = Some(self.firm_deadline.map_or(deadline, |it| it.min(deadline)));
-    }
-
-    /// Reserves the last part of a firm `timeout`, which expires at `end`, for storing shards.
-    pub(crate) fn schedule_last_stops(&mut self, end: Duration, timeout: Duration) {
-        let start = end - departure::time_to_store(timeout);
-        self.last_stops_at = Some(self.last_stops_at.map_or(start, |it| it.min(start)));
-    }
-
     /// Marks all tables as stale, since the member list may have changed.
     pub(crate) fn invalidate(&mut self) {
         self.revision += 1;
@@ -396,7 +376,7 @@ impl Service for Placements {
         self.servers.values_mut().filter(|_| !self.is_closed).for_each(|it| it.on_timeout(cx));
     }
 
-    fn on_member(&mut self, _: &mut Cx<'_>, _: SocketPeer) {
+    fn on_member(&mut self, _: &mut Cx<'_>, _: &MemberChange) {
         self.invalidate();
     }
 
@@ -421,6 +401,12 @@ impl Service for Placements {
         self.servers.values_mut().filter(|_| !self.is_closed).for_each(|it| it.review(cx));
     }
 
+    /// Reserves the last part of the timeout for storing shards.
+    fn on_deadline(&mut self, end: Duration, timeout: Duration) {
+        let start = end - departure::time_to_store(timeout);
+        self.last_stops_at = Some(self.last_stops_at.map_or(start, |it| it.min(start)));
+    }
+
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.servers.values_mut().for_each(|server| server.departure.on_progress(cx.now));
         self.invalidate();
@@ -428,6 +414,12 @@ impl Service for Placements {
 
     fn is_flushed(&self, lifecycle: LifecycleView<'_>) -> bool {
         self.calling.is_idle() && self.servers.values().all(|it| it.may_leave(lifecycle))
+    }
+
+    fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
+        lifecycle.machine.leaving.is_flushing()
+            && lifecycle.view.now < lifecycle.view.drain_until
+            && self.servers.values().any(|it| it.delays_departure(lifecycle))
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {

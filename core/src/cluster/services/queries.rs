@@ -53,7 +53,7 @@ use super::machine::ServiceMachine;
 use crate::cluster::config::{TICK, ticks};
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Config, Member, Recipients, SendError};
 pub use crate::protocols::queries::{Answer, QueryId};
 use crate::protocols::queries::{Message, Notice, Queries, Request};
@@ -292,7 +292,7 @@ impl Service for QueriesService {
         self.drain(cx);
     }
 
-    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+    fn on_member(&mut self, cx: &mut Cx<'_>, &MemberChange { id, .. }: &MemberChange) {
         self.resolved.clear();
         if !cx.view.is_live(id) {
             self.protocol.on_neighbor(cx, Change::Down(id));

@@ -133,8 +133,8 @@ fn an_ephemeral_entry_is_hidden_when_its_owner_fails() {
         Vec::from_iter(iter::from_fn(|| it.poll_watch(watch)))
     };
     assert!(matches!(pair.at(2, changes)[..], [Change::Put(_), Change::EndOfSnapshot]));
-    pair.0[1].0.fail(1);
-    pair.at(2, |it, cx| it.on_member(cx, peer(1)));
+    let failure = pair.0[1].0.fail(1);
+    pair.at(2, |it, cx| it.on_member(cx, &failure));
     assert_eq!(pair.at(2, changes), [Change::Delete("a".into())]);
 }
 

@@ -50,7 +50,7 @@ use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, req
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{
     Capability, Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
@@ -131,20 +131,32 @@ impl TopicsService {
         }
     }
 
-    /// Whether a leaving node should keep sending its publications past the flush timeout, because
-    /// a subscriber is still catching up.
-    pub(crate) fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
-        lifecycle.machine.leaving.is_flushing()
-            && self.draining.goes_on(lifecycle.view.now, self.machine())
-    }
-
-    pub(crate) fn stop_draining_at(&mut self, deadline: Duration, departure: Duration) {
-        self.draining.end_by(deadline, departure);
+    fn update_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        if self.is_started {
+            self.end_batches(cx, |_| true);
+            self.confirming.on_member(cx.view, id);
+            let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
+            self.protocol.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
+            self.drain(cx);
+            let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
+            if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
+                self.request(cx, Request::Relays(id, cx.view.zone_of(id)));
+            }
+            if relays
+                && !self.machine().multiplexes(id)
+                && !cx.view.lacks(id, Capability::Multiplexing)
+            {
+                self.request(cx, Request::Multiplexes(id));
+            }
+            if let Some(window) = cx.view.get(id).and_then(Member::window) {
+                self.request(cx, Request::Window(id, window));
+            }
+        }
     }
 
     /// Tracks the progress of a flush. Called at its start, and then once per gossip interval.
     fn review_flush(&mut self, cx: &mut Cx<'_>) {
-        if self.draining.is_urgent_at(cx.now + cx.view.config.gossip_interval) {
+        if draining::is_urgent(cx.view) {
             self.request(cx, Request::IgnorePauses);
         }
         self.draining.sample(cx.now, &self.protocol.machine);
@@ -599,27 +611,8 @@ impl Service for TopicsService {
         self.expire(cx, cx.now);
     }
 
-    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
-        if self.is_started {
-            self.end_batches(cx, |_| true);
-            self.confirming.on_member(cx.view, id);
-            let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
-            self.protocol.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
-            self.drain(cx);
-            let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
-            if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
-                self.request(cx, Request::Relays(id, cx.view.zone_of(id)));
-            }
-            if relays
-                && !self.machine().multiplexes(id)
-                && !cx.view.lacks(id, Capability::Multiplexing)
-            {
-                self.request(cx, Request::Multiplexes(id));
-            }
-            if let Some(window) = cx.view.get(id).and_then(Member::window) {
-                self.request(cx, Request::Window(id, window));
-            }
-        }
+    fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        self.update_member(cx, change.id);
     }
 
     /// Forgets the members that have left. A failed member is kept: it may only be cut off, and
@@ -632,7 +625,7 @@ impl Service for TopicsService {
         {
             self.request(cx, Request::Forget(id));
         }
-        view.ids().for_each(|id| self.on_member(cx, id));
+        view.ids().for_each(|id| self.update_member(cx, id));
     }
 
     fn review(&mut self, cx: &mut Cx<'_>) {
@@ -648,6 +641,10 @@ impl Service for TopicsService {
 
     fn is_flushed(&self, _: LifecycleView<'_>) -> bool {
         self.batches.is_empty() && self.machine().lagging().next().is_none()
+    }
+
+    fn is_draining(&self, LifecycleView { view, machine, .. }: LifecycleView<'_>) -> bool {
+        machine.leaving.is_flushing() && self.draining.goes_on(view, self.machine())
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {

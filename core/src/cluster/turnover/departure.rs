@@ -13,13 +13,14 @@ use super::WINDOW;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
+use crate::cluster::view::NodeView;
 use crate::protocols::departure::{Departure, Message, Request, Settings};
 use crate::protocols::membership::record::RECORD;
 use crate::protocols::membership::{self, Kind, MAX_RECORDS, Record, State};
 use crate::stacks::provider::Message::List;
 use crate::stacks::standard::Message::Neighbors;
 use crate::transport::frame::Frame;
-use crate::{Change, Event, SocketPeer};
+use crate::{Event, SocketPeer};
 
 /// The length of a round.
 const RETRY: Duration = Duration::from_millis(100);
@@ -34,33 +35,14 @@ const ATTEMPTS: u8 = 5;
 const RECENT: u16 = 2;
 
 pub(crate) struct Announcement {
-    protocol: ServiceMachine<Departure<SocketPeer>>,
-    /// The firm deadline of the departure, if the application has set one.
-    deadline: Option<Duration>,
+    pub(super) protocol: ServiceMachine<Departure<SocketPeer>>,
 }
 
 impl Announcement {
     pub(super) fn new() -> Self {
         let settings =
             Settings { retry: ticks(RETRY), rounds: ROUNDS, attempts: ATTEMPTS, window: WINDOW };
-        Self { protocol: ServiceMachine::new(Departure::new(settings), send, 0), deadline: None }
-    }
-
-    pub(crate) fn is_running(&self) -> bool {
-        self.protocol.machine.is_announcing()
-    }
-
-    /// Sets the firm deadline, unless there is an earlier one.
-    pub(crate) fn end_by(&mut self, deadline: Duration) {
-        self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
-    }
-
-    /// Begins the announcement. Its first round is sent even after the deadline.
-    pub(crate) fn begin(&mut self, cx: &mut Cx<'_>) {
-        if cx.view.list().is_some() {
-            self.protocol.step(cx, Event::Request(Request::Leave));
-            self.on_timeout(cx);
-        }
+        Self { protocol: ServiceMachine::new(Departure::new(settings), send, 0) }
     }
 
     /// Looks for an acknowledgement in a message for the member list.
@@ -71,7 +53,7 @@ impl Announcement {
         message: &membership::Message<SocketPeer>,
     ) {
         let is_own_departure = |it: &Record<_>| it.peer == cx.view.id() && it.state == State::Left;
-        if self.is_running()
+        if self.protocol.machine.is_announcing()
             && matches!(message.kind, Kind::Ack { .. })
             && message.records.iter().any(is_own_departure)
         {
@@ -79,17 +61,13 @@ impl Announcement {
         }
     }
 
-    pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
-        self.protocol.on_neighbor(cx, change);
-    }
-
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        let firm = self.deadline.filter(|_| self.is_running());
+    pub(super) fn deadline(&self, view: &NodeView) -> Option<Duration> {
+        let firm = self.protocol.machine.is_announcing().then_some(view.leave_by);
         self.protocol.host.deadline().into_iter().chain(firm).min()
     }
 
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
-        if self.is_running() && self.deadline.is_some_and(|at| at <= cx.now) {
+        if self.protocol.machine.is_announcing() && cx.view.leave_by <= cx.now {
             self.protocol.step(cx, Event::Request(Request::Stop));
         }
         self.protocol.fire_timers(cx);

@@ -6,12 +6,12 @@ use alloc::vec::Vec;
 use super::WINDOW;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
-use crate::cluster::view::NodeView;
+use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Capability, Member, MemberState};
 use crate::protocols::membership::{self, Kind, Notice, State};
 use crate::protocols::replacement::{Arrival, Forget, Message, Replacement, Request, Settings};
 use crate::transport::frame::{Extension, Frame};
-use crate::{Change, Event, SocketPeer};
+use crate::{Event, SocketPeer};
 
 /// A crash is detected within this many probe intervals, even by a lone survivor.
 const TIMEOUT: u8 = 120;
@@ -21,7 +21,7 @@ const TIMEOUT: u8 = 120;
 const COLLISION: u8 = 3;
 
 pub(crate) struct Replacer {
-    protocol: ServiceMachine<Replacement<SocketPeer>>,
+    pub(super) protocol: ServiceMachine<Replacement<SocketPeer>>,
 }
 
 impl Replacer {
@@ -32,7 +32,7 @@ impl Replacer {
     }
 
     /// Begins to seek a member to replace, unless this node has restarted under a listed name.
-    pub(crate) fn on_joined(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn seek(&mut self, cx: &mut Cx<'_>) {
         let config = &cx.view.config;
         if !config.replace_crashed || cx.view.list().is_none() {
             return;
@@ -55,16 +55,6 @@ impl Replacer {
             let majority = cx.lifecycle.count(&members).majority();
             self.request(cx, Request::Review { failed, majority });
         }
-    }
-
-    /// Whether a frame from this member has to be reported by [`on_heard`](Self::on_heard).
-    #[inline]
-    pub(crate) fn is_silent(&self, member: SocketPeer) -> bool {
-        self.protocol.machine.is_silent(&member)
-    }
-
-    pub(crate) fn on_heard(&mut self, cx: &mut Cx<'_>, member: SocketPeer) {
-        self.request(cx, Request::Heard(member));
     }
 
     pub(crate) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
@@ -93,19 +83,12 @@ impl Replacer {
         }
     }
 
-    /// Notes how a new member has arrived. Call this before the view applies the notice.
-    ///
-    /// A node that is still joining copies members whose arrival it has not seen.
-    pub(crate) fn on_list_notice(&mut self, cx: &mut Cx<'_>, notice: &Notice<SocketPeer>) {
-        if let Notice::Joined(id) = *notice
-            && cx.lifecycle.machine.joining.is_done()
-        {
-            self.request(cx, Request::Arrived(id, arrival_of(cx.view, id)));
+    /// Notes how a new member has arrived. A node that is still joining copies members whose arrival
+    /// it has not seen.
+    pub(super) fn note_arrival(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        if matches!(change.notice, Notice::Joined(_)) && cx.lifecycle.machine.joining.is_done() {
+            self.request(cx, Request::Arrived(change.id, arrival_of(cx.view, change)));
         }
-    }
-
-    pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {
-        self.protocol.on_neighbor(cx, change);
     }
 
     /// The member that this node has decided to replace, and that the caller must forget.
@@ -113,16 +96,16 @@ impl Replacer {
         self.protocol.host.poll_notice().map(|Forget(id)| view.describe(id))
     }
 
-    fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
+    pub(super) fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
         self.protocol.step(cx, Event::Request(request));
     }
 }
 
-fn arrival_of(view: &NodeView, id: SocketPeer) -> Arrival {
-    let Some(earlier) = view.at(id.address()).filter(|it| it.id != id) else {
+fn arrival_of(view: &NodeView, change: &MemberChange) -> Arrival {
+    let Some(earlier) = change.before.as_ref().filter(|it| it.id != change.id) else {
         return Arrival::Newcomer;
     };
-    let new = view.describe(id);
+    let new = view.describe(change.id);
     // The new member's name may not have arrived yet.
     let may_be_restart = new.name().is_empty() || new.name() == earlier.name();
     let has_counted = earlier.state != MemberState::Left;

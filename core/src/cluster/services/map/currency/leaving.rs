@@ -36,11 +36,6 @@ impl Leaving {
         self.busy_at = Some(now);
     }
 
-    /// Sets the deadline, unless there is an earlier one.
-    pub(crate) fn end_by(&mut self, deadline: Duration) {
-        self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
-    }
-
     /// Begins the survey. `is_polling` says whether this node's own writes may have skipped a member.
     pub(crate) fn begin(
         &mut self,
@@ -61,7 +56,7 @@ impl Leaving {
         let follows_busy_writer = self.busy_at.is_some_and(|at| view.now < at + LONGEST);
         currency.observe(cx, map, &writers);
         currency.request(cx, Request::Leave { members, writers, follows_busy_writer });
-        self.end_by(view.now + LONGEST);
+        self.deadline.get_or_insert(view.now + LONGEST);
     }
 
     /// Notes a member's change. Call this before the survey learns of the change.
@@ -75,9 +70,10 @@ impl Leaving {
     }
 
     /// The members for which the node stays even beyond the timeout of its flush.
-    pub(crate) fn awaited(&self, currency: &CurrencyDriver, now: Duration) -> Vec<SocketPeer> {
+    pub(crate) fn awaited(&self, view: &NodeView, currency: &CurrencyDriver) -> Vec<SocketPeer> {
         let machine = currency.machine();
-        let has_given_up = machine.is_stalled() || self.deadline <= Some(now);
+        let has_given_up =
+            machine.is_stalled() || self.deadline <= Some(view.now) || view.drain_until <= view.now;
         if has_given_up { Vec::new() } else { machine.dependents() }
     }
 

@@ -1,0 +1,41 @@
+//! Paces the *segments*, the datagram-sized units of broadcast data, on their way to the protocol stack.
+
+use super::Endpoint;
+use crate::SocketPeer;
+use crate::cluster::Message;
+
+impl Endpoint {
+    #[inline]
+    pub(super) fn receive_segment(&mut self, from: SocketPeer, segment: Message) {
+        let inbound = &mut self.services.broadcast.inbound;
+        if let Some(segment) = inbound.admit(&mut self.metrics, from, segment) {
+            self.pass_segment(from, segment);
+        }
+    }
+
+    /// Begins a new turn of the event loop. Each turn delivers only a limited number of broadcasts,
+    /// and queues the remaining segments. This method continues with the queued segments.
+    pub(super) fn begin_turn(&mut self) {
+        self.services.broadcast.inbound.begin_turn();
+        while let Some((from, segment)) = self.services.broadcast.inbound.pop() {
+            self.adjust_flow();
+            self.pass_segment(from, segment);
+            self.drain();
+        }
+    }
+
+    fn pass_segment(&mut self, from: SocketPeer, segment: Message) {
+        match self.services.broadcast.backpressure.must_discard(&self.view, &self.events) {
+            true => self.metrics.discarded_segments += 1,
+            false => self.pass_message(from, segment),
+        }
+    }
+
+    pub(super) fn adjust_flow(&mut self) {
+        if let Some(request) =
+            self.services.broadcast.backpressure.adjust(&self.view, &mut self.events)
+        {
+            self.request(request);
+        }
+    }
+}
