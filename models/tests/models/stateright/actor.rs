@@ -167,6 +167,15 @@ fn notices_keep_the_first_and_the_latest_of_equal_ones() {
 }
 
 #[test]
+fn a_request_waits_for_room() {
+    let model = ActorModel::new((), ()).actor(alone(Sum::<false>::default()).requests([1, 10]));
+    let model = model.property(Expectation::Eventually, "both are made", |_, state| {
+        state.actor_states[0].node().protocol.sum == 11
+    });
+    model.checker().spawn_bfs().join().assert_properties();
+}
+
+#[test]
 fn a_restart_loses_the_state_and_repeats_no_request() {
     let expected = [(0, 0), (1, 0), (1, 1), (2, 0), (2, 10), (2, 11)];
     assert_eq!(sums(alone(Sum::<false>::default())), expected.into());

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use rumormill_core::{Context, Event, Neighborhood, Never, Node, Protocol, Randomness, Ticks};
 use rumormill_models::check::{CheckError, Topology};
 use rumormill_models::exact::seeded;
+use rumormill_models::explore::ExploreError;
 use rumormill_models::stateright::NodeActor;
 use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
@@ -181,8 +182,10 @@ impl Case {
                 true
             });
         match check.explore() {
-            // A complete search reports `NoRoom` if the protocol refuses a request in every run.
-            Ok(_) | Err(CheckError::NoRoom) => reached.lock().expect("no panic").clone(),
+            // These errors follow a complete search, in which a request is refused or nothing happens.
+            Ok(_) | Err(CheckError::NoRoom | CheckError::Explore(ExploreError::Nothing)) => {
+                reached.lock().expect("no panic").clone()
+            }
             Err(error) => panic!("{self:?}: {error}"),
         }
     }
