@@ -66,7 +66,7 @@ BUGS = {
         "cluster/lifecycle/freshness.rs", "self.check_contact()", "Ok::<(), Stale>(())"
     ),
     "a-map-is-fresh-before-it-has-caught-up": Bug(
-        "cluster/services/map/currency/outage.rs", "lifecycle.view.list()?", "None?"
+        "cluster/lifecycle/outage.rs", "view.list().is_none()", "true"
     ),
     "a-returning-replica-stays-stale": Bug(
         "protocols/currency/outage.rs", "self.outage = None", "()"

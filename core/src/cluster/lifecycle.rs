@@ -11,6 +11,7 @@ mod counts;
 mod forgetting;
 mod freshness;
 mod names;
+mod outage;
 mod outdated;
 mod readiness;
 mod shortfall;
@@ -26,6 +27,7 @@ pub(super) use self::view::LifecycleView;
 pub(super) use absent::StoredMembers;
 pub use forgetting::ForgetError;
 pub use freshness::Stale;
+pub(super) use outage::Severity;
 pub use readiness::NotReady;
 pub(super) use wire::departure;
 
@@ -242,6 +244,7 @@ impl Lifecycle {
         notice: &membership::Notice<SocketPeer>,
     ) {
         use membership::{Cause, Notice};
+        self.connectivity.outage.signs = None;
         if let Notice::Suspected { cause: Cause::Silence, .. }
         | Notice::Failed { cause: Cause::Silence, .. } = notice
         {
@@ -258,11 +261,8 @@ impl Lifecycle {
                 self.request(view, transport, Request::Departed(peer));
             }
             Notice::Refuted(id) => {
-                events.warn_about(
-                    view.now,
-                    WarningKey::Refutation,
-                    Warning::Refuted(view.describe(id)),
-                );
+                let warning = Warning::Refuted(view.describe(id));
+                events.warn_about(view.now, WarningKey::Refutation, warning);
             }
             Notice::SameName(id) if id.epoch() < view.id().epoch() => _ = self.namesakes.insert(id),
             Notice::SameName(id) => events.warn(Warning::NameConflict(view.describe(id))),

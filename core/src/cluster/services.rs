@@ -61,7 +61,7 @@ pub(crate) trait Service {
     /// Called when a member has changed. The view and the life cycle already show the change.
     fn on_member(&mut self, _cx: &mut Cx<'_>, _change: &MemberChange) {}
 
-    /// Called when an outage may have begun or ended.
+    /// Called when an [outage](LifecycleView::outage) has begun, has changed its severity, or has ended.
     fn on_outage(&mut self, _cx: &mut Cx<'_>) {}
 
     /// Called before [`review`](Self::review) if any member may have changed, or has dropped off

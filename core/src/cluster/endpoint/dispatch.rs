@@ -32,17 +32,8 @@ impl Endpoint {
     /// Borrows the services together with their context.
     pub(super) fn parts(&mut self) -> (&mut Services, Cx<'_>) {
         let Self { view, lifecycle, transport, services, events, metrics, .. } = self;
-        (
-            services,
-            Cx {
-                now: view.now,
-                lifecycle: lifecycle.with_view(view),
-                view,
-                transport,
-                events,
-                metrics,
-            },
-        )
+        let lifecycle = lifecycle.with_view(view);
+        (services, Cx { now: view.now, lifecycle, view, transport, events, metrics })
     }
 
     /// Advances the clock to `now`, and borrows the services with their context.
@@ -51,13 +42,17 @@ impl Endpoint {
         self.parts()
     }
 
-    /// Advances the clock. If the process was paused, the life cycle must learn that before the
-    /// node handles the stale input that has queued up.
+    /// Advances the clock before an input. The parts must learn of a pause or an outage before the
+    /// node handles input that may be stale.
     pub(super) fn advance(&mut self, now: Duration) {
         self.view.advance(now);
         if let Some(pause) = self.view.pause.take() {
             self.lifecycle.resume(&self.view, &mut self.transport, pause);
             self.review();
+        }
+        let is_synchronized = self.is_map_synchronized();
+        if self.lifecycle.detect_outage(&self.view, is_synchronized) {
+            self.each_service(|service, cx| service.on_outage(cx));
         }
     }
 
@@ -147,10 +142,9 @@ impl Endpoint {
             Frame::Extension(Extension::Replacement(it)) => self.receive_replacement(from, it),
             _ => {
                 let (services, cx) = &mut self.parts();
-                services
-                    .on_frame(cx, from, frame)
-                    .into_iter()
-                    .for_each(|(from, it)| self.receive_message(from, it));
+                if let Some((from, message)) = services.on_frame(cx, from, frame) {
+                    self.receive_message(from, message);
+                }
             }
         }
         self.drain();
@@ -337,11 +331,8 @@ impl Endpoint {
         self.transport.review(self.view.now, is_neighbor);
         let live = self.view.neighborhood().peers().len() + 1;
         if live > self.view.config.budget().cap(budget::MEMBERS, live) {
-            self.events.warn_about(
-                self.view.now,
-                WarningKey::Members,
-                Warning::TooManyMembers(live),
-            );
+            let warning = Warning::TooManyMembers(live);
+            self.events.warn_about(self.view.now, WarningKey::Members, warning);
         }
         // Failed members may be removed for good (*forgotten*) only while a majority is live.
         // During a roll call, that majority is in doubt, so wait for the result.
@@ -356,11 +347,7 @@ impl Endpoint {
     pub(super) fn continue_roll_call(&mut self) {
         let (services, cx) = &mut self.parts();
         services.roll_call.on_timeout(cx);
-        let outage = &mut self.lifecycle.connectivity.outage;
-        if outage.is_outnumbered != self.services.roll_call.is_outnumbered() {
-            outage.is_outnumbered = self.services.roll_call.is_outnumbered();
-            self.each_service(|service, cx| service.on_outage(cx));
-        }
+        self.lifecycle.connectivity.outage.is_outnumbered = services.roll_call.is_outnumbered();
         while let Some((member, verdict)) = self.services.roll_call.poll_verdict(&self.view) {
             self.pass_message(member, verdict);
         }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use super::{LifecycleView, NotReady};
+use super::{LifecycleView, NotReady, Severity};
 use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Uncertainty};
@@ -65,6 +65,9 @@ pub(crate) struct Outage {
     period: Option<RangeInclusive<Duration>>,
     /// Whether the view has ever been fresh.
     pub(super) was_fresh: bool,
+    pub(super) severity: Option<Severity>,
+    /// The signs on which `severity` rests. `None` if the members may have changed since.
+    pub(super) signs: Option<[bool; 3]>,
 }
 
 impl Outage {
@@ -72,6 +75,7 @@ impl Outage {
     pub(super) fn review(&mut self, view: &NodeView, freshness: Result<(), Stale>) {
         let now = view.system_time;
         let interval = view.config.probe_interval();
+        self.signs = None;
         self.was_fresh |= freshness.is_ok();
         if let Ok(()) | Err(Stale::Recovering) = freshness {
             self.period.take_if(|it| now.abs_diff(*it.end()) >= interval * RECOVERY_INTERVALS);

@@ -482,9 +482,6 @@ impl MapService {
             self.watches.on_change(key, !is_live, is_live);
             has_hidden |= !is_live;
         }
-        if cx.view.get(id).is_some_and(|it| it.cause.is_some()) {
-            self.currency.detect_outage(cx.lifecycle);
-        }
         // Watches see the hidden entries as deletes. The owner may only seem to have failed because
         // this node is cut off. In that case, the watches must report the replica as stale before
         // they report the deletes.
@@ -558,14 +555,15 @@ impl Service for MapService {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
-        if change.has_returned() {
+        if cx.lifecycle.reveals_outage(change) {
             self.currency.on_returned(cx.lifecycle, change.id);
         }
         self.update_member(cx, change.id);
     }
 
     fn on_outage(&mut self, cx: &mut Cx<'_>) {
-        self.currency.detect_outage(cx.lifecycle);
+        self.currency.report_outage(cx.lifecycle);
+        self.follow_currency(cx);
     }
 
     fn review_members(&mut self, cx: &mut Cx<'_>) {
@@ -590,7 +588,7 @@ impl Service for MapService {
         self.restore_ephemeral(cx);
         self.clocks.review(cx);
         self.pacing.warn_of_slow_replicas(cx);
-        self.currency.review_outage(cx.lifecycle);
+        self.currency.report_outage(cx.lifecycle);
         self.synchronize(cx);
         self.update_freshness(cx.lifecycle);
     }

@@ -69,7 +69,6 @@ impl CurrencyDriver {
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>, map: &Machine) {
         if self.deadline().is_some_and(|at| at <= cx.now) {
             self.observe(cx, map, &[]);
-            self.detect_outage(cx.lifecycle);
             self.protocol.fire_timers(cx);
             self.has_changed = true;
         }
@@ -99,7 +98,6 @@ impl CurrencyDriver {
         digest: Digest,
     ) {
         self.observe(cx, map, &[]);
-        self.detect_outage(cx.lifecycle);
         let seen = digest.seen().unwrap_or_default();
         self.request(cx, Request::Digest { from, seen, is_complete: digest.is_synchronized() });
     }
@@ -121,7 +119,6 @@ impl CurrencyDriver {
 
     pub(super) fn on_compared(&mut self, cx: &mut Cx<'_>, map: &Machine, result: map::Comparison) {
         self.observe(cx, map, &[]);
-        self.detect_outage(cx.lifecycle);
         let has_failed = result == map::Comparison::Incomplete;
         self.request(cx, if has_failed { Request::Failed } else { Request::Finished });
     }
@@ -135,7 +132,6 @@ impl CurrencyDriver {
         is_survey: bool,
     ) {
         self.observe(cx, map, &[watermark.writer]);
-        self.detect_outage(cx.lifecycle);
         // A writer of an earlier release does not say when it skips a member.
         if !is_survey && !cx.view.announces(from, Capability::Currency) {
             self.on_message(cx, from, Message::Skipped);

@@ -20,11 +20,8 @@ impl MapService {
         }
     }
 
-    /// Answers an explicit comparison. The answer says whether the replica is complete, so an outage must
-    /// be noticed first.
     pub(super) fn on_compare(&mut self, cx: &mut Cx<'_>, from: SocketPeer) {
         cx.transport.paths.open(cx.now, from);
-        self.currency.detect_outage(cx.lifecycle);
         self.follow_currency(cx);
         self.step(cx, Event::Message { from, message: Message::Compare });
     }

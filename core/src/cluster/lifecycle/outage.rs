@@ -1,0 +1,74 @@
+//! Decides whether the node is in an *outage*: whether it is cut off, or has been paused.
+
+use alloc::collections::BTreeSet;
+use core::mem;
+
+use super::{Lifecycle, LifecycleView, NotReady, Stale};
+use crate::SocketPeer;
+use crate::cluster::view::{MemberChange, NodeView};
+use crate::cluster::{MemberState, Uncertainty};
+
+/// How sure a node is that it is cut off.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Severity {
+    Suspected,
+    Certain,
+}
+
+impl Lifecycle {
+    /// Decides anew whether the node is in an outage, and returns whether the decision has changed.
+    /// A node that has just started often has no majority yet, so it is never certain before its map
+    /// `is_synchronized`.
+    pub(crate) fn detect_outage(&mut self, view: &NodeView, is_synchronized: bool) -> bool {
+        let lifecycle = self.with_view(view);
+        let outage = &self.connectivity.outage;
+        let is_deaf = lifecycle.is_deaf();
+        let signs = Some([is_synchronized, is_deaf, outage.is_unanswered || outage.is_outnumbered]);
+        // Without a clear majority, the decision visits all members. That is too slow for each input.
+        if view.list().is_none() || signs == outage.signs {
+            return false;
+        }
+        let severity = if is_synchronized && (is_deaf || lifecycle.is_minority()) {
+            Some(Severity::Certain)
+        } else {
+            let is_unanswered = lifecycle.check_outage() == Err(Stale::Unanswered);
+            (is_unanswered || lifecycle.has_resumed()).then_some(Severity::Suspected)
+        };
+        self.connectivity.outage.signs = signs;
+        mem::replace(&mut self.connectivity.outage.severity, severity) != severity
+    }
+}
+
+impl LifecycleView<'_> {
+    /// The latest decision of [`Lifecycle::detect_outage`].
+    pub(crate) fn outage(self) -> Option<Severity> {
+        self.connectivity.outage.severity
+    }
+
+    /// Whether a change reveals an outage at its end: a failed member returns while the node repairs
+    /// its member list.
+    pub(crate) fn reveals_outage(self, change: &MemberChange) -> bool {
+        change.has_returned() && !self.has_joined() && !self.is_unjoined()
+    }
+
+    /// The members that share the outage with this node.
+    pub(crate) fn side(self) -> BTreeSet<SocketPeer> {
+        let is_alive = |id: &_| self.view.get(*id).is_some_and(|it| it.state == MemberState::Alive);
+        let alive = self.view.neighbors().filter(is_alive);
+        if self.is_deaf() { BTreeSet::new() } else { alive.collect() }
+    }
+
+    /// Whether the node has heard no member at all. A pause lasts until the member list is refreshed.
+    /// Until then, the node may be reading digests that have waited in its socket.
+    fn is_deaf(self) -> bool {
+        use NotReady::{InvalidCertificate, Isolated, Silence};
+        let is_silent = matches!(self.readiness(), Err(Silence | Isolated | InvalidCertificate));
+        is_silent || self.has_resumed()
+    }
+
+    /// A cluster that has scaled down has no majority of its expected size, and yet is in contact.
+    fn is_minority(self) -> bool {
+        matches!(self.reviewed_uncertainty(), Some(Uncertainty::NoMajority { .. }))
+            && self.check_contact().is_err()
+    }
+}
