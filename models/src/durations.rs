@@ -13,6 +13,11 @@ pub(crate) fn rounds_of(duration: Ticks, round: Ticks) -> u32 {
     duration.0.div_ceil(round.0).max(1)
 }
 
+/// The tick at which a timer is due, counted from the beginning of the round in which it fires.
+pub(crate) fn tick_in_round(duration: Ticks, round: Ticks) -> u32 {
+    duration.0 - (rounds_of(duration, round) - 1) * round.0
+}
+
 /// The shortest and the longest duration of each timer, and which timers have fired.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Durations<T> {

@@ -6,15 +6,16 @@ use std::ops::Range;
 use std::sync::OnceLock;
 use std::thread::available_parallelism;
 
-use rumormill_core::{CallId, Neighborhood, Node, Protocol};
+use rumormill_core::{CallId, Node, Protocol};
 
 use super::rounds::{Timing, catching};
+use super::topology::complete_views;
 use super::{CheckError, ClusterCheck, Timings, within};
 use crate::durations::Durations;
 use crate::experiments::in_parallel;
 use crate::progress::ProgressPrinter;
 use crate::simulate::{
-    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation,
+    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
 };
 use crate::{ClusterProperty, ClusterState};
 
@@ -38,6 +39,8 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     ///
     /// With a [`topology`](Self::topology), the nodes start from its views, and the result also has the final
     /// in-degrees. Without one, the nodes know each other at the start, and may change their neighbours.
+    /// Each such view has a random order among up to 100 nodes. Among more, the views are rotations of one
+    /// list, and the printed result says so.
     ///
     /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
     ///
@@ -135,7 +138,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         };
         let setting = self.setting(nodes, seed)?;
         let durations = (setting.clock == Clock::Lockstep).then(Durations::default);
-        let pace = Pace { round: self.rounds.length()?, durations };
+        let pace = Pace { round: self.rounds.length()?, durations, ties: Ties::Drawn };
         let mut simulation =
             Simulation::paced(setting, pace, seed, &mut caller).expect("the setting is validated");
         let rounds = self.count_rounds(goal, &mut simulation, &mut caller)?;
@@ -201,10 +204,11 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
 
     fn setting(&self, nodes: u32, seed: u64) -> Result<Setting<X>, CheckError> {
         let node = |(view, me)| Node::new(view, (self.start.initial)(me));
-        let nodes = match &self.overlay {
-            Some(overlay) => overlay.draw(nodes, seed)?.into_iter().zip(0..).map(node).collect(),
-            None => Neighborhood::complete(0..nodes).zip(0..).map(node).collect(),
+        let views = match &self.overlay {
+            Some(overlay) => overlay.draw(nodes, seed)?,
+            None => complete_views(nodes, seed),
         };
+        let nodes = views.into_iter().zip(0..).map(node).collect();
         let mut setting = match self.rounds.timing {
             Timing::Lockstep => Setting::new(nodes, Clock::Lockstep, PER_TICK, 0),
             Timing::Unsynchronised { period, latency } => {

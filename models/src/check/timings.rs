@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::rounds::Rounds;
 use super::simulate::Run;
+use super::topology::MAX_SHUFFLED_NODES;
 use crate::durations::Durations;
 use crate::experiments::{CheckedSummary, Measure};
 use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
@@ -141,6 +142,14 @@ impl fmt::Display for Timings {
             )?;
         }
         self.conditions.fmt(f)?;
+        let has_topology = !self.in_degrees.is_empty();
+        if !has_topology && self.runs.keys().any(|nodes| *nodes > MAX_SHUFFLED_NODES) {
+            write!(
+                f,
+                "\n  note: among over {MAX_SHUFFLED_NODES} nodes, the views have only one order; that matters if \
+                 the protocol picks peers by position"
+            )?;
+        }
         if self.unfinished() > 0 {
             let limit = count(self.conditions.limit, "round");
             write!(

@@ -2,22 +2,28 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::iter::repeat_with;
 use std::sync::Arc;
 
-use rumormill_core::{Neighborhood, Peer, Protocol};
+use rumormill_core::{Neighborhood, Peer, Protocol, Randomness};
 
 use super::rounds::catching;
 use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
+use crate::lists::shuffle;
 use crate::simulate::{below, seeded};
 use crate::world::hosted::FirstView;
 
 /// An arbitrary constant that makes a simulation's random views independent of its other draws.
 const STREAM: u64 = 0x7669_6577 << 32;
 
+/// The most nodes whose complete views a simulation shuffles. That takes quadratic time and memory.
+pub(super) const MAX_SHUFFLED_NODES: u32 = 100;
+
 /// The views with which the nodes of a check start; see [`ClusterCheck::topology`].
 ///
-/// A *view* is a node's list of neighbours. Nodes are numbered from 0.
+/// A *view* is a node's list of neighbours. Nodes are numbered from 0. Only [`random`](Self::random) draws the
+/// order within a view; the other topologies keep the order in which they list the peers.
 #[derive(Clone)]
 pub struct Topology(Shape);
 
@@ -42,10 +48,11 @@ impl Topology {
         Self::from_fn(|node, _| Vec::from_iter((node > 0).then_some(0)))
     }
 
-    /// Each node knows `size` others, or all others if there are fewer. They are drawn uniformly.
+    /// Each node knows `size` others, or all others if there are fewer. They are drawn uniformly, and
+    /// so is their order in the view.
     ///
-    /// `explore` covers all such views, and `exact` averages over them. `simulate` draws them anew for
-    /// each seed.
+    /// `explore` covers all such views, and `exact` averages over them. If the orders matter and are too many,
+    /// the result says that it has tried only one. `simulate` draws the views anew for each seed.
     #[must_use]
     pub fn random(size: u32) -> Self {
         Self(Shape::Random { size })
@@ -81,6 +88,21 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 }
 
+/// The first views of a simulation without a topology, in which each node knows all others.
+pub(super) fn complete_views(nodes: u32, seed: u64) -> Vec<Neighborhood<u32>> {
+    let rotations = Neighborhood::complete(0..nodes);
+    if nodes > MAX_SHUFFLED_NODES {
+        return rotations.collect();
+    }
+    let mut source = seeded(seed ^ STREAM);
+    let shuffled = |view: Neighborhood<u32>| {
+        let mut peers = view.peers().to_vec();
+        shuffle(&mut peers, |outcomes| source.below(outcomes));
+        Neighborhood::of(view.me(), peers)
+    };
+    rotations.map(shuffled).collect()
+}
+
 /// A topology, with the capacity of its views.
 #[derive(Clone)]
 pub(super) struct Overlay {
@@ -89,6 +111,11 @@ pub(super) struct Overlay {
 }
 
 impl Overlay {
+    /// The size of a random view, in a cluster with enough nodes. It is 0 if the user lists the views.
+    pub(super) fn random_size(&self) -> u32 {
+        if let Shape::Random { size } = self.topology.0 { size } else { 0 }
+    }
+
     /// The first view of each node of a model.
     pub(super) fn first_views(&self, nodes: u8) -> Result<Vec<FirstView>, CheckError> {
         let first_view = |node: u8| {
@@ -111,12 +138,10 @@ impl Overlay {
         let mut source = seeded(seed ^ STREAM);
         let view = |node| {
             self.view(node, nodes, &mut |size| {
-                let mut peers = BTreeSet::new();
-                while peers.len() < size {
-                    let other = below(&mut source, u64::from(nodes - 1)) as u32;
-                    peers.insert(other + u32::from(other >= node));
-                }
-                peers.into_iter().collect()
+                let mut known = BTreeSet::new();
+                let draws = repeat_with(|| below(&mut source, u64::from(nodes - 1)) as u32);
+                let distinct = draws.filter(|other| known.insert(*other)).take(size);
+                distinct.map(|other| other + u32::from(other >= node)).collect()
             })
         };
         (0..nodes).map(view).collect()

@@ -13,7 +13,7 @@
 //!
 //! # Streams of random numbers
 //!
-//! The seed initialises a xoshiro256++ generator (`seed_from_u64`), which in turn seeds six
+//! The seed initialises a xoshiro256++ generator (`seed_from_u64`), which in turn seeds seven
 //! independent generators (`from_rng`). They are used for:
 //!
 //! 1. The nodes' own random choices.
@@ -22,6 +22,7 @@
 //! 4. Losses.
 //! 5. The sides of partitions.
 //! 6. Timer jitter.
+//! 7. The order of simultaneous events, which only a `ClusterCheck` draws.
 //!
 //! So raising the loss rate, for example, does not change the sequence of latencies.
 //!
@@ -47,6 +48,7 @@ mod rng;
 mod setting;
 mod slab;
 mod tally;
+mod ties;
 mod timers;
 
 use rumormill_core::{Effects, Event, Neighborhood, Node, Protocol};
@@ -66,6 +68,7 @@ pub use tally::Tally;
 use driver::{Driver, Due};
 pub(crate) use lockstep::Pace;
 pub(crate) use rng::{Source, below, part, seeded, source, unit};
+pub(crate) use ties::Ties;
 #[cfg(feature = "stress")]
 pub(crate) use {event_queue::EventQueue, slab::Slab};
 
@@ -109,10 +112,11 @@ impl<X: Protocol<u32>> Simulation<X> {
         seed: u64,
         observer: &mut dyn Observer<X>,
     ) -> Result<Self, Refused> {
-        Self::paced(setting, Pace { round: ENDLESS_ROUND, durations: None }, seed, observer)
+        let pace = Pace { round: ENDLESS_ROUND, durations: None, ties: Ties::Kept };
+        Self::paced(setting, pace, seed, observer)
     }
 
-    /// Like [`started`](Self::started), with a choice of how lockstep treats durations.
+    /// Like [`started`](Self::started), with a choice of how durations and simultaneous events are treated.
     pub(crate) fn paced(
         setting: Setting<X>,
         pace: Pace<X::Timer>,
@@ -270,7 +274,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         observer: &mut dyn Observer<X>,
         mut may_continue: impl FnMut(&Self) -> bool,
     ) -> bool {
-        while let Some((time, due)) = self.driver.queue.next(end) {
+        while let Some((time, due)) = self.driver.next(end) {
             // In lockstep, an event that falls within a cycle is handled at the end of the cycle.
             self.driver.now = self.driver.now.max(time);
             match due {

@@ -16,8 +16,10 @@ use super::network::Links;
 use super::partitions::Partitions;
 use super::rng::{Source, below, source};
 use super::slab::Slab;
-use super::timers::Timers;
+use super::ties::{Lane, Ties, interleave};
+use super::timers::{FRACTIONS, Position, Timers};
 use super::{Clock, Fate, Fault, Group, Latency, Moment, Network, Observer, PER_TICK, Tally};
+use crate::durations::tick_in_round;
 
 /// The environment of the simulated nodes: the time, the network, and the scheduled events.
 #[derive(Debug)]
@@ -43,6 +45,10 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     pub(crate) partitions: Partitions,
     /// The random numbers for the jitter of timers that nodes arm when they start.
     phases: Source,
+    /// The random numbers for the order of simultaneous events.
+    orders: Source,
+    /// The number of events at the head of the queue whose order is drawn already.
+    ordered: usize,
     pub(crate) tally: Tally,
 }
 
@@ -70,6 +76,14 @@ fn put_in_order(wave: &mut [Flight], in_flight: &dyn Fn(u32, u32) -> Ordering) {
     }
 }
 
+/// Sorts by destination, and shuffles the messages to each.
+fn draw_order(wave: &mut [Flight], lane_of: &dyn Fn(&Flight) -> Option<Lane>, source: &mut Source) {
+    wave.sort_by_key(|flight| flight.to);
+    for to_one in wave.chunk_by_mut(|one, next| one.to == next.to) {
+        interleave(to_one, lane_of, source);
+    }
+}
+
 impl<X: Protocol<u32>> Driver<X> {
     pub(crate) fn new(
         clock: Clock,
@@ -93,6 +107,8 @@ impl<X: Protocol<u32>> Driver<X> {
             may_lose: network.loss.may_occur(),
             partitions: Partitions::new(source(seeds)),
             phases: source(seeds),
+            orders: source(seeds),
+            ordered: 0,
             tally: Tally::default(),
         }
     }
@@ -111,11 +127,37 @@ impl<X: Protocol<u32>> Driver<X> {
         self.cycle = self.cycle.wrapping_add(1);
     }
 
-    /// Removes and returns the messages of the next wave with their senders, sorted by destination,
-    /// message and sender. Messages that are sent from now on belong to the wave after it.
+    /// Removes the next event from the queue, unless its time is after `end`.
+    #[inline]
+    pub(crate) fn next(&mut self, end: u64) -> Option<(u64, Due)> {
+        if self.pace.ties != Ties::Kept {
+            if self.ordered == 0 {
+                self.ordered = self.draw_order_of_ties(end);
+            }
+            self.ordered = self.ordered.saturating_sub(1);
+        }
+        self.queue.next(end)
+    }
+
+    /// Draws the order of the earliest events in the queue, and returns their number.
+    fn draw_order_of_ties(&mut self, end: u64) -> usize {
+        let Self { queue, orders, .. } = self;
+        let lane_of = |(_, due): &(u64, Due)| match *due {
+            Due::Timer { node, .. } => Some(Lane::Timers { node }),
+            Due::Message { .. } | Due::FaultEvent(_) => None,
+        };
+        queue.reorder_next(end, |ties| interleave(ties, &lane_of, orders))
+    }
+
+    /// Removes and returns the messages of the next wave with their senders, sorted by destination.
+    /// Messages that are sent from now on belong to the wave after it.
     pub(crate) fn next_wave(&mut self) -> Vec<(u32, (X::Message, u32))> {
-        let Self { wave, in_flight, .. } = self;
-        put_in_order(wave, &|one, other| in_flight.read(one).cmp(&in_flight.read(other)));
+        let Self { wave, in_flight, orders, .. } = self;
+        let compare = |one, other| in_flight.read(one).cmp(&in_flight.read(other));
+        match self.pace.ties {
+            Ties::Kept => put_in_order(wave, &compare),
+            Ties::Drawn => draw_order(wave, &|_| None, orders),
+        }
         wave.drain(..).map(|flight| (flight.to, in_flight.arrive(flight.key))).collect()
     }
 
@@ -146,7 +188,9 @@ impl<X: Protocol<u32>> Driver<X> {
                 Effect::Send { to, message } => self.send(group, node, &to, message, observer),
                 Effect::Arm { timer, after } => {
                     let mark = self.mark(node, timer, after);
-                    let earlier = group.member(node).and_then(|it| it.timers.arm(timer, mark));
+                    let position = self.position(after);
+                    let timers = group.member(node).map(|it| &mut it.timers);
+                    let earlier = timers.and_then(|it| it.arm(timer, mark, position));
                     self.replaced(earlier);
                 }
                 Effect::Disarm { timer } => {
@@ -218,6 +262,19 @@ impl<X: Protocol<u32>> Driver<X> {
         let deadline = self.deadlines.put(Some(timer));
         self.queue.enter(self.now + after, Due::Timer { node, deadline });
         deadline
+    }
+
+    /// When a timer of this duration fires within its round of lockstep.
+    fn position(&mut self, after: Ticks) -> Position {
+        if self.clock != Clock::Lockstep || self.pace.ties == Ties::Kept {
+            return Position::ByKey;
+        }
+        let tick = tick_in_round(after, self.pace.round);
+        if self.starting && tick > 0 {
+            Position::Jittered(below(&mut self.phases, u64::from(tick) * FRACTIONS))
+        } else {
+            Position::AtTick(tick)
+        }
     }
 
     /// Cancels the deadline that a timer had before.

@@ -82,6 +82,23 @@ impl<T: Copy> EventQueue<T> {
         }
     }
 
+    /// Lets `reorder` change the order of the entries with the earliest time, unless that is after `end`. Returns
+    /// their number.
+    pub(crate) fn reorder_next(
+        &mut self,
+        end: u64,
+        reorder: impl FnOnce(&mut [(u64, T)]),
+    ) -> usize {
+        if self.next(end).is_none() {
+            return 0;
+        }
+        self.taken -= 1;
+        self.pending += 1;
+        let ties = &mut self.levels[0].slot_mut(digit(self.reached, 0))[self.taken..];
+        reorder(ties);
+        ties.len()
+    }
+
     /// Moves `reached` to the earliest entry, and returns false if there is none up to `end`. The
     /// current slot must be exhausted.
     #[cold]

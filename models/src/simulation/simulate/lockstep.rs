@@ -4,7 +4,8 @@
 //! Theoretical models let all nodes act on the state at the start of the round. A real node handles
 //! one message at a time, so the simulator must choose an order. It sorts by message and then by
 //! sender. A round thus depends only on the nodes' random choices, as in a Markov chain. (The model
-//! checker's scheduler [`Rounds`](crate::world::Scheduler::Rounds) tries all orders.)
+//! checker's scheduler [`Rounds`](crate::world::Scheduler::Rounds) tries all orders, and a
+//! `ClusterCheck` draws the order.)
 //!
 //! When periodic gossip spreads one rumor, this matches the theory exactly. Messages that only ask
 //! for the rumor sort before messages that carry it. So a node answers all requests before it can
@@ -18,19 +19,20 @@ use std::mem;
 use rumormill_core::{Protocol, Ticks};
 
 use super::driver::Flight;
-use super::{Observer, Simulation};
+use super::{Observer, Simulation, Ties};
 use crate::durations::{Durations, rounds_of};
 
 /// The longest wait of a timer, in cycles. It is half of the range in which their numbers wrap around.
 pub(super) const MAX_WAIT: u32 = u32::MAX / 2;
 
-/// How cycles treat the durations of timers.
+/// How a simulation treats the durations of timers, and simultaneous events.
 #[derive(Debug)]
 pub(crate) struct Pace<T> {
     /// The length of a cycle.
     pub(crate) round: Ticks,
     /// The durations so far, if they are recorded.
     pub(crate) durations: Option<Durations<T>>,
+    pub(crate) ties: Ties,
 }
 
 impl<T: Ord> Pace<T> {
