@@ -10,6 +10,7 @@ mod exhaustive;
 mod histories;
 mod liveness;
 mod model;
+mod orders;
 mod page;
 mod report;
 mod rounds;
@@ -47,6 +48,7 @@ pub mod unstable {
 use crate::explore::{Limits, PropertyKind};
 use crate::property::title;
 use crate::world::hosted::Hosting;
+use crate::world::orders::{Order, Orders, Treatment};
 use crate::{ClusterProperty, ClusterState};
 use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;
@@ -110,6 +112,8 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     calls: Calls<P, X>,
     hosting: Hosting,
     overlay: Option<Overlay>,
+    /// How the model treats the orders that a real cluster leaves open.
+    orders: Orders,
     /// The user's choice of `false_suspicions`, whose default depends on the topology.
     chosen_suspicions: Option<bool>,
     rounds: Rounds,
@@ -167,6 +171,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 is_overlay: false,
             },
             overlay: None,
+            orders: Orders::treating(&[Order::Views], Treatment::Drawn),
             chosen_suspicions: None,
             rounds: Rounds::default(),
             limits: Limits::default(),
@@ -408,7 +413,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     fn guarded_properties(&self) -> impl Iterator<Item = ClusterProperty<P, X>> {
         let nodes = usize::from(self.hosting.nodes);
         self.properties.iter().map(move |property| {
-            let ClusterProperty { kind, holds, .. } = property.clone();
+            let ClusterProperty { kind, holds, .. } = self.watched(property);
             let holds = Arc::new(move |cluster: &ClusterState<'_, P, X>| match kind {
                 PropertyKind::Sometimes => cluster.nodes.len() == nodes && holds(cluster),
                 _ => cluster.nodes.is_empty() || holds(cluster),
@@ -465,6 +470,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             fair: self.fair_names().collect(),
             random: self.random_names().collect(),
             postponed: Vec::new(),
+            keeps_view_order: false,
             bounds: self.bounds.iter().map(|it| it.name).collect(),
             requests: self.requests.len() - self.calls.operations.len(),
             calls: self.calls.operations.len(),

@@ -3,15 +3,25 @@
 //! The model checker and the stress test identify peers by different types. These properties are
 //! generic over the peer type, so both can check them.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rumormill_core::{Callable, Peer, Protocol};
 
 use crate::ModelPeer;
+use crate::lists::permutations;
 use crate::property::{Property, PropertyKind, title};
 use crate::simulate::Graph;
 use crate::world::{Application, Snapshot};
+
+/// The most combinations of the views' orders with which a predicate is tried.
+const MAX_VIEW_ORDERS: usize = 64;
+
+thread_local! {
+    /// Whether a predicate has called `ClusterState::views`. No other method reveals the order of a view.
+    static SEES_ORDER: Cell<bool> = const { Cell::new(false) };
+}
 
 /// A property that is written once for the model checker, for random runs and for the stress test.
 ///
@@ -164,6 +174,11 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     /// # Panics
     /// If the check has no topology.
     pub fn views(&self) -> impl Iterator<Item = (P, &'a [P])> + Clone {
+        SEES_ORDER.set(true);
+        self.own_views()
+    }
+
+    fn own_views(&self) -> impl Iterator<Item = (P, &'a [P])> + Clone {
         let views =
             self.views.as_ref().expect("predicates see views only in a check with a `topology`");
         self.nodes().map(|(me, _)| me).zip(views.iter().copied())
@@ -171,7 +186,7 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
 
     /// The number of neighbours of each running node, including neighbours that do not run.
     pub fn degrees(&self) -> impl Iterator<Item = usize> + Clone {
-        self.views().map(|(_, view)| view.len())
+        self.own_views().map(|(_, view)| view.len())
     }
 
     /// For each running node, the number of running nodes that have it as a neighbour.
@@ -194,7 +209,38 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     fn graph(&self) -> Graph {
         let numbers = BTreeMap::from_iter(self.nodes().map(|(me, _)| me).zip(0..));
         let running = |view: &[P]| view.iter().filter_map(|it| numbers.get(it)).copied().collect();
-        Graph::from_lists(&Vec::from_iter(self.views().map(|(_, view)| running(view))))
+        Graph::from_lists(&Vec::from_iter(self.own_views().map(|(_, view)| running(view))))
+    }
+
+    /// Evaluates a predicate. Calls `may_differ` if other orders of the views change the result, or are too
+    /// many to try.
+    pub(crate) fn watch_view_order(
+        &self,
+        holds: &dyn Fn(&ClusterState<'_, P, X>) -> bool,
+        may_differ: &dyn Fn(),
+    ) -> bool {
+        SEES_ORDER.set(false);
+        let result = holds(self);
+        if !SEES_ORDER.get() {
+            return result;
+        }
+        let orders = Vec::from_iter(self.own_views().map(|(_, view)| permutations(view)));
+        let combinations = orders.iter().map(Vec::len).product();
+        let mut other = ClusterState {
+            nodes: self.nodes.clone(),
+            views: None,
+            requests: self.requests.clone(),
+            answers: self.answers.clone(),
+            waiting_calls: self.waiting_calls,
+        };
+        let differs = |number| {
+            other.views = Some(combination(&orders, number));
+            holds(&other) != result
+        };
+        if combinations > MAX_VIEW_ORDERS || (1..combinations).any(differs) {
+            may_differ();
+        }
+        result
     }
 }
 
@@ -209,6 +255,16 @@ impl<P: Peer, X: Callable<P>> ClusterState<'_, P, X> {
     pub fn waiting_calls(&self) -> usize {
         self.waiting_calls
     }
+}
+
+/// Picks one order for each view. The digits of `number` say which.
+fn combination<P>(orders: &[Vec<Vec<P>>], mut number: usize) -> Vec<&[P]> {
+    let mut views = Vec::new();
+    for of_one_view in orders {
+        views.push(&of_one_view[number % of_one_view.len()][..]);
+        number /= of_one_view.len();
+    }
+    views
 }
 
 /// Formats the final node states of a counterexample, given each node's name and state. Nodes in

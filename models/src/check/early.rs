@@ -12,6 +12,7 @@ use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Limits;
 use crate::world::hosted::Hosting;
+use crate::world::orders::{Order, Orders, Treatment};
 
 /// The limit of the short search.
 const STATES: usize = 20_000;
@@ -43,7 +44,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         if has_graph && hosting.in_flight.is_some() {
             return Ok(Early::Open { unwitnessed: u64::MAX });
         }
-        let walks = unless_violated(self.walk(self.model_settings()?, WALKS))?;
+        // The walks must be those of `sample`, which repeats them.
+        let sampled = self.with_orders(&Orders::treating(&[Order::Views], Treatment::Drawn));
+        let walks = unless_violated(sampled.walk(self.model_settings()?, WALKS))?;
         Ok(Early::Open { unwitnessed: walks.map_or(u64::MAX, |it| it.unwitnessed) })
     }
 }

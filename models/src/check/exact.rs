@@ -1,5 +1,6 @@
 //! [`ClusterCheck::exact`]: the exact distribution of the rounds until a predicate holds.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use num_rational::BigRational;
@@ -8,6 +9,7 @@ use rumormill_core::Protocol;
 
 use super::bounded::violation;
 use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
+use super::orders::write_kept;
 use super::rounds::{Rounds, Timing, catching};
 use super::{CheckError, ClusterCheck, within};
 use crate::durations::{Durations, rounds_of};
@@ -17,6 +19,7 @@ use crate::explore::{ExploreError, Limits, explore};
 use crate::progress::while_printing;
 use crate::random::count;
 use crate::world::hosted::{Caller, HostedNode, Hosting};
+use crate::world::orders::{Order, Orders, Treatment};
 use crate::world::{Predicate, WorldError};
 use crate::{ClusterProperty, ModelPeer, Weight};
 
@@ -41,6 +44,8 @@ pub struct Probabilities {
     nodes: u8,
     conditions: Rounds,
     distribution: Distribution,
+    /// The orders that may matter, and of which only one was tried.
+    kept: Vec<Order>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -50,6 +55,8 @@ struct Distribution {
     ever: Answer,
     mean: Answer,
     timers: Durations<String>,
+    /// The number of states of the model.
+    states: usize,
 }
 
 impl Probabilities {
@@ -83,6 +90,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
     /// predicate is evaluated after the requests, and after each round. No other property is checked.
     ///
+    /// A node fires its timers as a real one does: by deadline, and then in the order of arming. Only the timers from
+    /// `on_start` have a random deadline. Messages that reach a node together arrive in a random order, and the
+    /// first views have a random order unless the topology lists them. If such an order matters and has too many
+    /// alternatives, the printed result says that only one was tried.
+    ///
     /// With a [`round_length`](Self::round_length), timers wait for their durations. Without one, the
     /// printed result begins with a warning if timers of different durations have fired.
     ///
@@ -96,15 +108,59 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     #[doc(alias("probability", "expected"))]
     pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
         let goal = self.property_named(property)?;
-        let hosting = self.settings_for(MAX_NODES)?;
+        let hosting = Hosting { cold_start: false, ..self.settings_for(MAX_NODES)? };
         within("the number of rounds", rounds, 0..=MAX_ROUNDS)?;
-        let solve = || catching(|| self.solve(hosting, &goal, rounds));
+        let solve = || catching(|| self.solve_for_orders(hosting, &goal, rounds));
+        let (distribution, kept) = while_printing("computing exact probabilities", solve)?;
         Ok(Probabilities {
             property: goal.name,
             nodes: hosting.nodes,
             conditions: Rounds { timing: Timing::Lockstep, ..self.rounds },
-            distribution: while_printing("computing exact probabilities", solve)?,
+            distribution,
+            kept,
         })
+    }
+
+    /// Solves the model with one order of each kind, and then draws each decisive order that is affordable. Also
+    /// returns the decisive orders that remain.
+    fn solve_for_orders(
+        &self,
+        hosting: Hosting,
+        goal: &ClusterProperty<ModelPeer, X>,
+        rounds: usize,
+    ) -> Result<(Distribution, Vec<Order>), CheckError> {
+        let mut orders = Orders::treating(&Order::ALL, Treatment::Watched);
+        let mut result = self.with_orders(&orders).solve(hosting, goal, rounds);
+        let mut tried = BTreeSet::new();
+        loop {
+            let Some(order) = orders.decisive().find(|order| tried.insert(*order)) else {
+                return Ok((result?, orders.decisive().collect()));
+            };
+            let Some(limits) = self.limits_for_drawing(order, hosting, &result) else { continue };
+            let drawn = orders.afresh().with(order, Treatment::Drawn);
+            let better = self.with_orders(&drawn).limits(limits).solve(hosting, goal, rounds);
+            if !better.as_ref().is_err_and(is_too_large) {
+                result = better;
+                orders = drawn;
+            }
+        }
+    }
+
+    /// The limits of a model that also draws this order, given the result without it. Returns `None` if that
+    /// model is not worth trying.
+    fn limits_for_drawing(
+        &self,
+        order: Order,
+        hosting: Hosting,
+        result: &Result<Distribution, CheckError>,
+    ) -> Option<Limits> {
+        // A real node may never fire its timers in the kept order, so an error may be an artefact of it.
+        let Ok(Distribution { states, .. }) = result else {
+            return (order == Order::Timers).then_some(self.limits);
+        };
+        let limits = self.budget(*states);
+        let factor = if order == Order::Views { self.view_orders(hosting) } else { 1 };
+        (states.saturating_mul(factor) <= limits.states).then_some(limits)
     }
 
     fn solve(
@@ -114,7 +170,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         rounds: usize,
     ) -> Result<Distribution, CheckError> {
         self.require_room(hosting)?;
-        let holds = goal.holds.clone();
+        let holds = self.watched(goal).holds;
         let ends = move |at: &HostedState<'_, X>| misbehavior(at).is_some() || holds(&cluster(at));
         let waits_too_long = |at: &HostedState<'_, X>| {
             at.locals().flat_map(|it| &it.timers).any(|timer| timer.earliest > MAX_WAIT)
@@ -155,6 +211,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             ever: exact.probability().uniform,
             mean: exact.expected(Reward::Rounds).uniform,
             timers,
+            states: explored.graph.states() as usize,
         })
     }
 
@@ -193,7 +250,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
     ) -> Result<HostedWorld<X>, CheckError> {
         let start = |node| self.start.state(node, None);
-        let cast = self.cast(requests)?;
+        let cast = self.cast(hosting, requests)?;
         let world = hosting.in_lockstep(
             start,
             cast,
@@ -204,6 +261,16 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         );
         Ok(world.map_err(ExploreError::from)?)
     }
+}
+
+fn is_too_large(error: &CheckError) -> bool {
+    matches!(
+        error,
+        CheckError::TooManyStates
+            | CheckError::RoundTooLarge
+            | CheckError::LongTimer { .. }
+            | CheckError::Explore(ExploreError::World(WorldError::Probability))
+    )
 }
 
 /// The answers for a world in which each initial state is either a goal or at rest.
@@ -222,12 +289,13 @@ fn without_rounds<X: Protocol<ModelPeer>>(
         ever,
         mean,
         timers: Durations::default(),
+        states: first.states().count(),
     })
 }
 
 impl fmt::Display for Probabilities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Distribution { within, ever, mean, timers } = &self.distribution;
+        let Distribution { within, ever, mean, timers, .. } = &self.distribution;
         self.conditions.warn(f, timers)?;
         writeln!(f, "rounds until `{}`, among {} nodes", self.property, self.nodes)?;
         writeln!(f, "  expected: {}", readable(mean))?;
@@ -235,7 +303,8 @@ impl fmt::Display for Probabilities {
             writeln!(f, "  P(within {}): {}", count(rounds, "round"), readable(probability))?;
         }
         writeln!(f, "  P(ever): {}", readable(ever))?;
-        self.conditions.fmt(f)
+        self.conditions.fmt(f)?;
+        self.kept.iter().try_for_each(|order| write_kept(f, *order))
     }
 }
 

@@ -52,6 +52,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// of the search. So a deep violation is often found at once, although by a run that may not be the
     /// shortest.
     ///
+    /// The first views are tried in every order, unless a [`Topology`](super::Topology) lists them. If the check
+    /// depends on that order and there are too many, the summary says that it has tried only one.
+    ///
     /// Timers can fire at any time. Liveness is checked under three fairness assumptions:
     ///
     /// - Every node's view of the members is eventually correct.
@@ -70,14 +73,18 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - The protocol never accepts its requests, or never answers its calls.
     /// - A limit is reached, or a setting is invalid.
     pub fn explore(&self) -> Result<Summary, CheckError> {
-        let hosting = self.model_settings()?;
+        self.explore_view_orders(self.model_settings()?)
+    }
+
+    /// Like [`explore`](Self::explore), for one treatment of the orders.
+    pub(super) fn explore_model(&self, hosting: Hosting) -> Result<Summary, CheckError> {
         let hosting =
             Hosting { lazy_views: hosting.false_suspicions && !hosting.is_overlay, ..hosting };
         let liveness = self.liveness_names().next();
         if liveness.is_some() && !self.bounds.is_empty() {
             return self.explore_with_bounds(hosting);
         }
-        let can_survey = hosting.loss && hosting.in_flight.is_none();
+        let can_survey = hosting.can_survey();
         if let Some(name) = self.random_names().next().filter(|_| !can_survey) {
             return Err(CheckError::NeedsLossyNetwork(name));
         }
@@ -122,7 +129,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     }
 
     /// Runs the bounded search from the initial states, and then from the survey's starts.
-    fn explore_graphs(
+    pub(super) fn explore_graphs(
         &self,
         hosting: Hosting,
         mut survey: Option<Result<Survey<X>, Undecided>>,

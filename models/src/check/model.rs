@@ -75,7 +75,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     pub(super) fn world(&self, hosting: Hosting) -> Result<HostedWorld<X>, CheckError> {
         let start = self.start.clone();
         let start = move |node, last: Option<&X>| start.state(node, last);
-        let world = hosting.world(start, self.cast(&self.requests)?, self.out_of_bounds());
+        let world = hosting.world(start, self.cast(hosting, &self.requests)?, self.out_of_bounds());
         let world = world.map_err(ExploreError::from)?;
         Ok(if self.passes_bounds {
             world.with_engine(world.engine().passing_bounds())
@@ -86,6 +86,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     pub(super) fn cast<'a>(
         &self,
+        hosting: Hosting,
         requests: &'a [(u8, X::Request)],
     ) -> Result<Cast<'a, X>, CheckError> {
         let first_views = self.overlay.as_ref().map(|it| it.first_views(self.hosting.nodes));
@@ -93,6 +94,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             first_views: first_views.transpose()?,
             requests,
             caller: Caller(self.calls.answered),
+            orders: self.orders_for(hosting),
         })
     }
 

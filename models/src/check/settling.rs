@@ -10,6 +10,7 @@
 use rumormill_core::Protocol;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
+use super::liveness::Survey;
 use super::model::{HostedWorld, trace_title};
 use super::report::OpenKinds;
 use super::summary::{Bounded, Covered, Explored};
@@ -33,7 +34,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         (safety.properties, liveness.properties) =
             self.properties.iter().cloned().partition(|it| it.kind.is_safety());
         liveness.calls.specification = None;
-        let safe = safety.safety_names().next().map(|_| safety.explore()).transpose()?;
+        let safe =
+            safety.safety_names().next().map(|_| safety.explore_model(hosting)).transpose()?;
         let open = OpenKinds { invariants: false, safety: false, liveness: true };
         let mut bounded = liveness.settle(hosting).inspect_err(|it| open.attach_to(it))?;
         let explored = match safe.map(|it| it.covered) {
@@ -53,7 +55,12 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     fn settle(&self, hosting: Hosting) -> Result<Bounded, CheckError> {
         self.try_fair_runs(hosting)?;
         let passing = Self { passes_bounds: true, ..self.clone() };
-        let (bounded, unwitnessed) = passing.explore_bounded(hosting, None)?;
+        // The starts lie within the bounds, but the runs from them can leave the bounds.
+        let mut survey = hosting.can_survey().then(|| self.survey(hosting)).transpose()?;
+        if let Some(Ok(Survey { world, .. })) = &mut survey {
+            *world = world.with_engine(world.engine().passing_bounds());
+        }
+        let (bounded, unwitnessed) = passing.explore_graphs(hosting, survey)?;
         passing.require_witnesses(unwitnessed)?;
         Ok(bounded)
     }

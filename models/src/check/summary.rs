@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use super::orders::write_kept;
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted;
 use crate::world::hosted::{Hosting, WalkCounts};
+use crate::world::orders::Order;
 
 const POSTPONED: &str =
     "which other events can keep postponing; use `stress` to test it with real durations";
@@ -29,6 +31,8 @@ pub struct Summary {
     pub(super) random: Vec<&'static str>,
     /// The timers that other events can postpone, and on which the `random` properties may rely.
     pub(super) postponed: Vec<String>,
+    /// Whether the verdicts may depend on the order of the first views, of which only one was tried.
+    pub(super) keeps_view_order: bool,
     /// The names of the user's bounds on node states.
     pub(super) bounds: Vec<&'static str>,
     pub(super) requests: usize,
@@ -127,7 +131,7 @@ impl Summary {
                     quoted(&[&self.safety[..], &self.random].concat())
                 )?;
                 self.write_faults(f, *has_messages)?;
-                bounded.write_notes(f, &[], &self.fair)
+                self.write_notes(f, bounded, &[])
             }
             Explored::Bounded { bounded, gave_up } => {
                 write!(f, "{bounded}")?;
@@ -135,7 +139,7 @@ impl Summary {
                 if let Some(why) = gave_up {
                     write!(f, "\n  note: the search without a bound gave up, because {why}")?;
                 }
-                bounded.write_notes(f, &self.invariants, &self.fair)
+                self.write_notes(f, bounded, &self.invariants)
             }
         }
     }
@@ -202,24 +206,28 @@ impl Summary {
         }
         write!(f, "\n  note: random walks can miss a violation")
     }
-}
 
-impl Bounded {
-    /// Says what the verdicts on these properties rest on.
+    /// Says what the verdicts of a bounded search on these invariants, and on liveness, rest on.
     fn write_notes(
         &self,
         f: &mut fmt::Formatter<'_>,
+        bounded: &Bounded,
         invariants: &[&str],
-        liveness: &[&str],
     ) -> fmt::Result {
+        let liveness = &self.fair;
         let mut affected = invariants.to_vec();
-        match &self.prefixes {
-            Prefixes::Unbounded => write!(
-                f,
-                "\n  scope of {}: runs that, from some moment with an empty network on, have at most {} in flight",
-                quoted(liveness),
-                count(self.in_flight as u64, "message")
-            )?,
+        match &bounded.prefixes {
+            Prefixes::Unbounded => {
+                write!(
+                    f,
+                    "\n  scope of {}: runs that, from some moment with an empty network on, have at most {} in flight",
+                    quoted(liveness),
+                    count(bounded.in_flight as u64, "message")
+                )?;
+                if !self.bounds.is_empty() {
+                    write!(f, ", and that stay within the `bound` until that moment")?;
+                }
+            }
             Prefixes::GaveUp(why) => {
                 write!(
                     f,
@@ -229,17 +237,17 @@ impl Bounded {
             }
             Prefixes::Bounded => affected.extend(liveness),
         }
-        for (name, timer) in &self.postponed {
+        for (name, timer) in &bounded.postponed {
             write!(f, "\n  note: `{name}` relies on the timer `{timer}`, {POSTPONED}")?;
         }
-        if self.has_dropped && !affected.is_empty() {
+        if bounded.has_dropped && !affected.is_empty() {
             let names = quoted(&affected);
             write!(
                 f,
                 "\n  note: the bound `in_flight` has dropped messages; {names} may fail with more"
             )?;
         }
-        self.never_held.iter().try_for_each(|name| {
+        bounded.never_held.iter().try_for_each(|name| {
             write!(f, "\n  note: `{name}` never holds within the bound `in_flight`")
         })
     }
@@ -269,7 +277,8 @@ impl fmt::Display for Summary {
         match &self.covered {
             Covered::States(explored) => {
                 self.write_explored(f, explored)?;
-                self.write_premise(f)
+                self.write_premise(f)?;
+                if self.keeps_view_order { write_kept(f, Order::Views) } else { Ok(()) }
             }
             Covered::Walks(counts) => self.write_walks(f, counts),
             #[cfg(feature = "stress")]

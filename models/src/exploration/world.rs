@@ -41,6 +41,7 @@ mod listing;
 mod local;
 mod lockstep;
 mod machines;
+pub(crate) mod orders;
 mod partition;
 mod pending;
 mod reconstruct;

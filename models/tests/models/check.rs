@@ -10,6 +10,7 @@ mod delta;
 mod durations;
 mod election;
 mod host;
+mod orders;
 mod overlays;
 mod pages;
 mod paxos;
@@ -18,6 +19,7 @@ mod random_protocols;
 mod rounds;
 mod scheduling;
 mod silence;
+mod tables;
 mod unbounded;
 
 use rumormill_core::Protocol;
@@ -38,4 +40,21 @@ fn has_parts(text: String, parts: &[&str]) -> String {
     println!("{text}");
     parts.iter().for_each(|part| assert!(text.contains(part), "no `{part}` in {text}"));
     text
+}
+
+/// Tests how often simulations reach the property "goal". The tolerance is 4.5 standard deviations, so with other
+/// seeds, a false alarm would have a probability of about 1e-5.
+#[track_caller]
+fn assert_frequency<X: Protocol<u32>>(
+    check: &ClusterCheck<u32, X>,
+    nodes: u32,
+    probability: f64,
+) -> Result<(), Box<dyn std::error::Error>> {
+    const RUNS: u32 = 600;
+    let timings = check.simulate("goal", [nodes], 0..RUNS.into())?;
+    let failures = timings.never(nodes).ok_or("the size was simulated")?;
+    let frequency = 1.0 - failures as f64 / f64::from(RUNS);
+    let deviation = (probability * (1.0 - probability) / f64::from(RUNS)).sqrt();
+    assert!((frequency - probability).abs() <= 4.5 * deviation, "{frequency}, not {probability}");
+    Ok(())
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use rumormill_core::{Protocol, Ticks};
 
 use super::hosted::Hosting;
+use super::orders::{Order, Orders};
 use super::rules::Rules;
 use super::run::Clock;
 use super::steps::Steps;
@@ -25,17 +26,34 @@ pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     is_fair: bool,
     partitions: u8,
     recover: Option<Recover<X>>,
-    hosted: Option<(Hosting, HostAccess<X>)>,
+    hosting: Option<Hosting>,
+    host: Option<HostAccess<X>>,
+    orders: Orders,
     round: Option<Ticks>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     pub(super) fn new(setting: Setting<X, A>) -> Self {
-        Self { setting, is_fair: false, partitions: 0, recover: None, hosted: None, round: None }
+        Self {
+            setting,
+            is_fair: false,
+            partitions: 0,
+            recover: None,
+            hosting: None,
+            host: None,
+            orders: Orders::default(),
+            round: None,
+        }
     }
 
-    pub(super) fn hosted(self, rules: Hosting, host: HostAccess<X>, recover: Recover<X>) -> Self {
-        Self { hosted: Some((rules, host)), recover: Some(recover), ..self.fair() }
+    /// Says that the nodes wrap a user's protocol.
+    pub(super) fn wrapping(self, host: HostAccess<X>, orders: Orders) -> Self {
+        Self { host: Some(host), orders, ..self }
+    }
+
+    /// Takes the transitions from the rules of hosting. The nodes must be [wrappers](Self::wrapping).
+    pub(super) fn hosted(self, hosting: Hosting, recover: Recover<X>) -> Self {
+        Self { hosting: Some(hosting), recover: Some(recover), ..self.fair() }
     }
 
     /// Makes timers wait for their duration, rounded up to whole rounds of this length.
@@ -101,12 +119,18 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// # Errors
     /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
-        let Self { setting, is_fair, partitions, recover, hosted, round } = self;
-        let (hosting, host) = hosted.unzip();
+        let Self { setting, is_fair, partitions, recover, hosting, host, orders, round } = self;
+        let has_deadlines = orders.is_drawn(Order::Timers);
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
-        let mut rules =
-            Rules { is_fair, partitions, is_durable, hosting, ..setting.rules(&mut messages) };
+        let mut rules = Rules {
+            is_fair,
+            partitions,
+            is_durable,
+            hosting,
+            orders,
+            ..setting.rules(&mut messages)
+        };
         rules.check(setting.symmetric)?;
         if setting.symmetric {
             let machines = setting.nodes.len();
@@ -122,7 +146,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             recover,
             host,
             application,
-            Clock { scheduler, round },
+            Clock { scheduler, round, has_deadlines },
             asked,
             messages,
         );

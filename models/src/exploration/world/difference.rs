@@ -4,11 +4,18 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 
 use super::machines::{Machines, Value};
+use super::steps::Outcome;
 use crate::{ModelPeer, Weight};
 
 /// The possible outcomes of a node's step. Each key is the node's new state and the messages that
 /// it sent, as interned numbers. Each value is the probability of that outcome.
 pub(super) type Results = BTreeMap<(u32, Vec<(ModelPeer, u32)>), Weight>;
+
+/// The outcomes must be merged already.
+pub(super) fn by_result(outcomes: &[Outcome]) -> Results {
+    let result = |outcome: &Outcome| ((outcome.local, outcome.sends.clone()), outcome.weight);
+    outcomes.iter().map(result).collect()
+}
 
 /// The first part in which two values of one type differ.
 #[derive(PartialEq, Eq, Debug)]

@@ -85,9 +85,14 @@ impl Rules {
             return Ok((first.encoded() == goal).then(Vec::new));
         };
         let local = state.locals[usize::from(node)];
+        let is_last_of_node = rest.iter().all(|(other, _)| *other != node);
         for outcome in steps.outcomes(self, local, input)?.iter() {
             let mut after = state.clone();
             self.apply(steps, &mut after, node, outcome);
+            // Without this test, the search would try all combinations of the nodes' first draws.
+            if is_last_of_node && !self.begins_like(steps, &after, goal, node)? {
+                continue;
+            }
             if let Some(mut happened) = self.explain_initial_events(steps, rest, &after, goal)? {
                 let acted = self.acted(steps, (local, None), input, outcome);
                 happened.insert(0, InternedStep::Acted(acted));
@@ -95,6 +100,20 @@ impl Rules {
             }
         }
         Ok(None)
+    }
+
+    /// Whether the node would have its state of `goal`, if the run began with `state`.
+    fn begins_like(
+        &self,
+        steps: &mut Steps,
+        state: &State,
+        goal: &[u8],
+        node: u8,
+    ) -> Result<bool, WorldError> {
+        let mut wanted = State::default();
+        wanted.decode(self.group.len(), goal);
+        let first = self.at_beginning(steps, state)?;
+        Ok(first.locals[usize::from(node)] == wanted.locals[usize::from(node)])
     }
 
     /// The events between a state and one of its successors; `None` when `to` is not a successor.

@@ -62,6 +62,7 @@ pub(super) use variants::Variants;
 
 use super::difference::changed_fields;
 use super::explain::InternedStep;
+use super::orders::{Order, Orders};
 use super::steps::Steps;
 use super::{
     Engine, Fault, Faults, NodeInput, Predicate, Rules, Scheduler, Setting, State, World,
@@ -108,21 +109,28 @@ pub(crate) struct Cast<'a, X: Protocol<ModelPeer>> {
     pub(crate) first_views: Option<Vec<FirstView>>,
     pub(crate) requests: &'a [(u8, X::Request)],
     pub(crate) caller: Caller<X>,
+    pub(crate) orders: Orders,
 }
 
 impl Hosting {
+    /// Whether liveness can be checked from all node states that a network without a bound reaches.
+    pub(crate) fn can_survey(&self) -> bool {
+        self.loss && self.in_flight.is_none()
+    }
+
     /// Builds the world. `start` returns the state in which a node starts, given its number and,
     /// after a crash, its last state.
     pub(crate) fn world<X: Protocol<ModelPeer>>(
         self,
         start: impl Fn(u8, Option<&X>) -> X + Send + 'static,
-        Cast { first_views, requests, caller }: Cast<'_, X>,
+        Cast { first_views, requests, caller, orders }: Cast<'_, X>,
         out_of_bounds: Option<Predicate<HostedNode<X>, Caller<X>>>,
     ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
         let peers = || (0..self.nodes).map(ModelPeer);
+        let is_shuffled = orders.is_drawn(Order::Views);
         let node = |me: ModelPeer| {
             let view = peers().filter(|it| *it != me && !self.cold_start).collect();
-            self.node(me, start(me.0, None), first_views.as_deref(), view)
+            self.node(me, start(me.0, None), first_views.as_deref(), view, is_shuffled)
         };
         let scheduler = Scheduler::Asynchronous { in_flight: self.in_flight.unwrap_or(usize::MAX) };
         let setting = Setting {
@@ -136,8 +144,16 @@ impl Hosting {
             stop: out_of_bounds,
             ..Setting::new(peers().map(node).collect(), caller, scheduler)
         };
-        let recover = move |it: &HostedNode<X>| it.restarted(&start);
-        World::builder(setting).hosted(self, HostedNode::access(), Box::new(recover)).build()
+        let recover = move |last: &HostedNode<X>| {
+            let mut next = last.restarted(&start);
+            // Outside an overlay, the failure detector gives a restarted node its view in any order.
+            if is_shuffled && self.is_overlay {
+                next.shuffle_first_view();
+            }
+            next
+        };
+        let builder = World::builder(setting).wrapping(HostedNode::access(), orders);
+        builder.hosted(self, Box::new(recover)).build()
     }
 
     /// A node before its start. It has `view`, unless the nodes have `first_views` of their own.
@@ -147,12 +163,17 @@ impl Hosting {
         protocol: X,
         first_views: Option<&[FirstView]>,
         view: Vec<ModelPeer>,
+        is_shuffled: bool,
     ) -> Node<ModelPeer, HostedNode<X>> {
-        match first_views {
+        let mut node = match first_views {
             Some(all) => HostedNode::in_overlay(me, protocol, all[me.index()].clone()),
             None if self.lazy_views => HostedNode::node(me, protocol, view, Keeper::Checker),
             None => HostedNode::node(me, protocol, view, Keeper::Host),
+        };
+        if is_shuffled {
+            node.protocol.shuffle_first_view();
         }
+        node
     }
 
     /// The user's requests, as inputs to their nodes.

@@ -34,6 +34,18 @@ pub(crate) struct Armed<T> {
     pub(crate) earliest: u32,
     /// The rounds or ticks that may pass before the timer must fire.
     pub(crate) latest: u32,
+    /// Present if the timers of a lockstep round fire in the order of a real node.
+    #[serde(skip)]
+    pub(crate) deadline: Option<Deadline>,
+}
+
+/// The moment at which a timer fires within its lockstep round.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(crate) struct Deadline {
+    pub(crate) tick: u32,
+    /// The number of timers with this deadline that were armed earlier. `None` for a timer with jitter, which
+    /// fires at a random moment before `tick`.
+    pub(crate) rank: Option<u8>,
 }
 
 impl<T> Armed<T> {
@@ -44,7 +56,13 @@ impl<T> Armed<T> {
 
     /// Copies the deadlines to another timer key.
     pub(super) fn with<U>(&self, timer: U) -> Armed<U> {
-        Armed { timer, earliest: self.earliest, latest: self.latest }
+        Armed { timer, earliest: self.earliest, latest: self.latest, deadline: self.deadline }
+    }
+
+    /// The timer's rank, if the timer has exactly this round and this deadline.
+    fn rank_at(&mut self, round: u32, tick: u32) -> Option<&mut u8> {
+        let deadline = self.deadline.as_mut().filter(|it| it.tick == tick)?;
+        deadline.rank.as_mut().filter(|_| self.earliest == round)
     }
 }
 
@@ -77,14 +95,33 @@ impl<X: Protocol<ModelPeer>, S> Local<X, S> {
         self.timers.clear();
     }
 
-    pub(super) fn arm(&mut self, armed: Armed<X::Timer>) {
-        match self.timers.binary_search_by(|known| known.timer.cmp(&armed.timer)) {
-            Ok(index) => self.timers[index] = armed,
-            Err(index) => self.timers.insert(index, armed),
+    pub(super) fn arm(&mut self, mut armed: Armed<X::Timer>) {
+        self.disarm(armed.timer);
+        if let Some(Deadline { tick, rank: Some(rank) }) = &mut armed.deadline {
+            for earlier in &mut self.timers {
+                *rank += u8::from(earlier.rank_at(armed.earliest, *tick).is_some());
+            }
         }
+        let index = self.timers.partition_point(|known| known.timer < armed.timer);
+        self.timers.insert(index, armed);
     }
 
     pub(super) fn disarm(&mut self, timer: X::Timer) {
-        self.timers.retain(|armed| armed.timer != timer);
+        if let Some(index) = self.timers.iter().position(|armed| armed.timer == timer) {
+            self.take_timer(index);
+        }
+    }
+
+    /// Disarms the timer with this index. The timers behind it move up, so that equal orders are equal states.
+    pub(super) fn take_timer(&mut self, index: usize) -> X::Timer {
+        let Armed { timer, earliest, deadline, .. } = self.timers.remove(index);
+        if let Some(Deadline { tick, rank: Some(gap) }) = deadline {
+            for other in &mut self.timers {
+                if let Some(rank) = other.rank_at(earliest, tick) {
+                    *rank -= u8::from(*rank > gap);
+                }
+            }
+        }
+        timer
     }
 }

@@ -1,19 +1,26 @@
-//! The lockstep scheduler, for which a whole round of all nodes is one action. The order of events
-//! is fixed, so the model is a Markov chain. Only random numbers and random losses vary, and each
-//! combination of them is one *path* through the round.
+//! The lockstep scheduler, for which a whole round of all nodes is one action. No adversary chooses
+//! the order of events, so the model is a Markov chain. Each combination of random numbers and
+//! random losses is one *path* through the round.
 //!
 //! In a round, all due timers fire first. Messages then arrive in *waves*: the messages that are
-//! sent during one wave form the next.
+//! sent during one wave form the next. A node gets its timers, and its messages of a wave, in
+//! ascending order. Only the models of `ClusterCheck` take these [`turns`] in other orders.
+
+mod firing;
+mod turns;
 
 use num_traits::{One, Zero};
 
 use super::actions::{Action, Kind};
 use super::expand::times;
+use super::orders::Order;
 use super::state::Flight;
 use super::steps::{Outcome, Steps};
 use super::successors::Successors;
 use super::{NodeInput, Rules, State, WorldError};
 use crate::Weight;
+use turns::Turn;
+pub(super) use turns::Turns;
 
 /// Limits the enumeration of a round, which would otherwise exhaust the stack or the memory. A round
 /// beyond the limit fails with [`WorldError::NotInLockstep`].
@@ -128,9 +135,7 @@ impl Walk<'_> {
     /// Continues from `state` with the stack of events that are `due`. Messages that are sent
     /// meanwhile wait in `state.flights` for the next wave.
     fn go(&mut self, weight: Weight, state: &State, due: &[Due]) -> Result<(), WorldError> {
-        if self.rules.round_limit.is_some_and(|it| self.done.len() > it.events) {
-            return Err(WorldError::NotInLockstep);
-        }
+        self.stay_within_limit()?;
         match due.split_last() {
             None if state.flights.is_empty() => self.finish(weight, state),
             None => {
@@ -138,9 +143,54 @@ impl Walk<'_> {
                 let due = self.rules.next_wave(self.steps, &mut state);
                 self.go(weight, &state, &due)
             }
-            Some((&Due::Timer { node }, rest)) => self.timers(weight, state, node, rest),
-            Some((&Due::Message(flight), rest)) => self.arrival(weight, state, flight, rest),
+            Some((&Due::Timer { node }, rest)) => {
+                let turn = Turn::Timers(state.locals[usize::from(node)]);
+                if self.rules.orders.is_drawn(Order::Timers) {
+                    return self.drawn(weight, state, node, turn, rest);
+                }
+                turn.watch(self.rules, self.steps);
+                self.timers(weight, state, node, rest)
+            }
+            Some((&Due::Message(first), _)) => {
+                let inbox = Vec::from_iter(due.iter().rev().map_while(|it| match it {
+                    Due::Message(flight) if flight.to == first.to => Some(*flight),
+                    _ => None,
+                }));
+                let rest = &due[..due.len() - inbox.len()];
+                let turn = Turn::Arrivals(state.locals[first.to.index()], &inbox);
+                if self.rules.orders.is_drawn(Order::Arrivals) {
+                    return self.drawn(weight, state, first.to.place(), turn, rest);
+                }
+                turn.watch(self.rules, self.steps);
+                self.arrivals(weight, state, &inbox, rest)
+            }
         }
+    }
+
+    fn stay_within_limit(&self) -> Result<(), WorldError> {
+        if self.rules.round_limit.is_some_and(|it| self.done.len() > it.events) {
+            return Err(WorldError::NotInLockstep);
+        }
+        Ok(())
+    }
+
+    /// Takes a node's turn in a drawn order.
+    fn drawn(
+        &mut self,
+        weight: Weight,
+        state: &State,
+        node: u8,
+        turn: Turn<'_>,
+        rest: &[Due],
+    ) -> Result<(), WorldError> {
+        let earlier = self.done.len();
+        for (outcome, events) in turn.endings(self.rules, self.steps)?.iter() {
+            let (after, _) = self.after(state, node, outcome);
+            self.done.extend(events);
+            self.go(times(weight, outcome.weight)?, &after, rest)?;
+            self.done.truncate(earlier);
+        }
+        Ok(())
     }
 
     /// Fires the timers of a node that were due when the round began, one after the other.
@@ -165,20 +215,25 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn arrival(
+    /// Delivers or loses the messages of one node, one after the other.
+    fn arrivals(
         &mut self,
         weight: Weight,
         state: &State,
-        flight: Flight,
+        inbox: &[Flight],
         rest: &[Due],
     ) -> Result<(), WorldError> {
+        let Some((&flight, inbox)) = inbox.split_first() else {
+            return self.go(weight, state, rest);
+        };
+        self.stay_within_limit()?;
         let loss = self.rules.faults.loss.chance();
         let to = flight.to;
         let local = state.locals[to.index()];
         if !loss.is_zero() {
             self.steps.tally.losses += 1;
             self.done.push(RoundEvent::Lost { flight });
-            self.go(times(weight, loss)?, state, rest)?;
+            self.arrivals(times(weight, loss)?, state, inbox, rest)?;
             self.done.pop();
         }
         if loss.is_one() {
@@ -189,7 +244,7 @@ impl Walk<'_> {
             let (after, sent) = self.after(state, to.place(), outcome);
             self.done.push(RoundEvent::Delivered { flight, outcome: number, sent });
             let weight = times(times(weight, Weight::one() - loss)?, outcome.weight)?;
-            self.go(weight, &after, rest)?;
+            self.arrivals(weight, &after, inbox, rest)?;
             self.done.pop();
         }
         Ok(())

@@ -42,6 +42,18 @@ pub(super) trait Machines: Any + Send {
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError>;
 
+    /// The peers whose order a hosted node can see in its next step.
+    fn ordered_peers(&self, local: u32) -> Vec<ModelPeer>;
+
+    /// Like [`outcomes`](Self::outcomes), for a hosted node whose [peers](Self::ordered_peers) are in this
+    /// order. The outcomes have their peers sorted, so that they compare with those of another order.
+    fn outcomes_in_order(
+        &mut self,
+        local: u32,
+        input: NodeInput,
+        order: &[ModelPeer],
+    ) -> Result<Vec<Outcome>, DrawError>;
+
     /// The interned keys of the armed timers that the latest call of [`outcomes`](Self::outcomes) has
     /// set anew or cancelled in every outcome. Only hosted nodes report them, and only for a message
     /// or another timer.
@@ -149,6 +161,11 @@ impl LocalSummary {
     /// The index of the first timer that may fire now.
     pub(super) fn first_due(&self) -> Option<u8> {
         self.timers.iter().position(Armed::is_due).map(|index| index as u8)
+    }
+
+    /// The timers that may fire now.
+    pub(super) fn due(&self) -> impl Iterator<Item = Armed<u32>> {
+        self.timers.iter().copied().filter(Armed::is_due)
     }
 
     /// Whether a timer must fire before time passes.

@@ -166,6 +166,9 @@ impl Engine {
         classes: &[&[u8]],
         back_to: Option<usize>,
     ) -> Result<(Vec<Vec<u8>>, Option<usize>), ExecutionError> {
+        if !self.has_classes() {
+            return Ok((classes.iter().map(|state| state.to_vec()).collect(), back_to));
+        }
         let (mut states, mut came_back): (Vec<Vec<u8>>, Vec<usize>) = (Vec::new(), Vec::new());
         let mut successors = self.first_states()?;
         let mut next = Some(0);

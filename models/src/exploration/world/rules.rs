@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::engine::Test;
 use super::hosted::Hosting;
 use super::lockstep::RoundLimit;
+use super::orders::Orders;
 use super::state::{ANONYMOUS, Flight};
 use super::steps::NodeInput;
 use super::symmetry::Symmetry;
@@ -28,6 +29,8 @@ pub(super) struct Rules {
     pub(super) scheduler: Scheduler,
     /// The limit on a round in lockstep, if there is one.
     pub(super) round_limit: Option<RoundLimit>,
+    /// How the model treats the orders that a real cluster leaves open.
+    pub(super) orders: Orders,
     /// Whether fairness rules out starvation.
     pub(super) is_fair: bool,
     /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module

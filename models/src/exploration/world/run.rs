@@ -7,9 +7,9 @@ use rumormill_core::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorde
 
 use super::Scheduler;
 use super::application::Application;
-use super::local::{Armed, Local};
+use super::local::{Armed, Deadline, Local};
 use crate::ModelPeer;
-use crate::durations::rounds_of;
+use crate::durations::{rounds_of, tick_in_round};
 use crate::lists::mapped;
 
 /// One event that a node handled within a step of the world.
@@ -33,6 +33,8 @@ pub(super) struct Clock {
     pub(super) scheduler: Scheduler,
     /// The length of a round, if it has one.
     pub(super) round: Option<Ticks>,
+    /// Whether a timer keeps its deadline within its round.
+    pub(super) has_deadlines: bool,
 }
 
 /// One execution of a step: the results of an event and of the requests that followed it.
@@ -112,7 +114,11 @@ fn armed<T>(clock: Clock, is_start: bool, timer: T, Ticks(after): Ticks) -> Arme
         Scheduler::Timed { .. } if is_start => (after.min(1), after),
         Scheduler::Timed { .. } => (after, after),
     };
-    Armed { timer, earliest, latest }
+    let deadline = clock.round.filter(|_| clock.has_deadlines).map(|length| {
+        let has_jitter = is_start && after > 0;
+        Deadline { tick: tick_in_round(Ticks(after), length), rank: (!has_jitter).then_some(0) }
+    });
+    Armed { timer, earliest, latest, deadline }
 }
 
 fn owned<X: Protocol<ModelPeer>>(

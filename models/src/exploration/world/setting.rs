@@ -8,6 +8,7 @@ use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
 
 use super::application::Application;
+use super::orders::Orders;
 use super::rules::Rules;
 use super::state::Flight;
 use super::{MAX_BUDGET, Snapshot, WorldError};
@@ -254,6 +255,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             hosting: None,
             ends_mistakes: None,
             round_limit: None,
+            orders: Orders::default(),
             partitions: 0,
             scheduler: self.scheduler,
             faults: self.faults,

@@ -16,8 +16,9 @@ use num_traits::CheckedAdd;
 use rumormill_core::{Change, Randomness};
 
 use super::cost::Cost;
-use super::difference::{Results, results};
+use super::difference::{by_result, results};
 use super::hosted::{PeerList, Variants, take_reads_view};
+use super::lockstep::Turns;
 use super::machines::{LocalSummary, Machines};
 use super::state::ANONYMOUS;
 use super::symmetry::Renamed;
@@ -134,6 +135,7 @@ pub(super) struct Steps<M: ?Sized = dyn Machines> {
     known: Vec<Arc<Outcomes>>,
     pub(super) renamed: Renamed,
     pub(super) variants: Variants,
+    pub(super) turns: Turns,
     pub(super) tally: Tally,
     /// How often a partition began.
     pub(super) partitions: u64,
@@ -150,6 +152,7 @@ impl<M> Steps<M> {
             known,
             renamed,
             variants,
+            turns: Turns::default(),
             tally,
             partitions: 0,
             ever_postponed: BTreeSet::new(),
@@ -224,6 +227,10 @@ impl Steps {
         let cost = Cost::of_step(&outcomes, rules.size()).ok_or(WorldError::Probability)?;
         let index = self.known.len();
         let reads_view = take_reads_view();
+        if reads_view {
+            self.watch_view(rules, local, input);
+            take_reads_view();
+        }
         let postponed = self.machines.take_postponed().into_boxed_slice();
         self.ever_postponed.extend(&postponed);
         self.known.push(Arc::new(Outcomes { list: outcomes, cost, reads_view, postponed }));
@@ -285,13 +292,8 @@ impl Steps {
     }
 }
 
-fn by_result(outcomes: &[Outcome]) -> Results {
-    let result = |outcome: &Outcome| ((outcome.local, outcome.sends.clone()), outcome.weight);
-    outcomes.iter().map(result).collect()
-}
-
 /// Merges equal outcomes and adds their probabilities.
-fn merge(outcomes: Vec<Outcome>) -> Vec<Outcome> {
+pub(super) fn merge(outcomes: Vec<Outcome>) -> Vec<Outcome> {
     let mut merged: Vec<Outcome> = Vec::new();
     for outcome in outcomes {
         match merged.iter_mut().find(|known| known.is_alike(&outcome)) {

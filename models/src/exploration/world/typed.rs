@@ -48,6 +48,10 @@ pub(super) struct HostAccess<X: Protocol<ModelPeer>> {
     pub(super) answered: fn(&X) -> u32,
     pub(super) call: fn(X::Request, u32) -> X::Request,
     pub(super) lost: fn(X::Request) -> X::Request,
+    /// See [`Machines::ordered_peers`].
+    pub(super) ordered_peers: fn(&Node<ModelPeer, X>) -> &[ModelPeer],
+    /// Puts the node's peers into the given order, or sorts them if that is empty.
+    pub(super) reorder: fn(&mut Node<ModelPeer, X>, &[ModelPeer]),
 }
 
 /// The nodes of a world and its application, with the interners of all values.
@@ -170,12 +174,26 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         input: NodeInput,
         tally: &mut Tally,
     ) -> Result<Vec<ExplainedOutcome<X>>, DrawError> {
-        let mut before = self.locals.value(local).clone();
+        let before = self.locals.value(local).clone();
+        self.run_all_from(before, input, &|_| (), tally)
+    }
+
+    /// Like [`run_all`](Self::run_all). `finish` may change each resulting node before it is interned.
+    fn run_all_from(
+        &mut self,
+        mut before: Local<X, A::State>,
+        input: NodeInput,
+        finish: &dyn Fn(&mut Node<ModelPeer, X>),
+        tally: &mut Tally,
+    ) -> Result<Vec<ExplainedOutcome<X>>, DrawError> {
         let Some(event) = self.apply_input(&mut before, input) else {
             return Ok(vec![self.without_event(before)]);
         };
         let branches = every_branch(|random| {
-            Run::of(&self.application, self.clock, before.clone(), event.clone(), random)
+            let mut run =
+                Run::of(&self.application, self.clock, before.clone(), event.clone(), random);
+            finish(&mut run.local.node);
+            run
         })?;
         Ok(mapped(branches, |branch| self.intern_run(branch.weight, branch.value, tally)))
     }
@@ -225,7 +243,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             NodeInput::First(which) => {
                 Event::Request(self.first_requests[usize::from(which)].clone())
             }
-            NodeInput::Timer(index) => Event::Timer(local.timers.remove(index.into()).timer),
+            NodeInput::Timer(index) => Event::Timer(local.take_timer(index.into())),
             NodeInput::Message { from, message } => {
                 Event::Message { from, message: self.messages.value(message).clone() }
             }
@@ -312,6 +330,25 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
                 }
             }
         }
+        Ok(mapped(runs, |explained| explained.outcome))
+    }
+
+    fn ordered_peers(&self, local: u32) -> Vec<ModelPeer> {
+        let node = &self.locals.value(local).node;
+        self.host.as_ref().map_or(Vec::new(), |host| (host.ordered_peers)(node).to_vec())
+    }
+
+    fn outcomes_in_order(
+        &mut self,
+        local: u32,
+        input: NodeInput,
+        order: &[ModelPeer],
+    ) -> Result<Vec<Outcome>, DrawError> {
+        let reorder = self.host.as_ref().expect("only a hosted node has peers to order").reorder;
+        let mut before = self.locals.value(local).clone();
+        reorder(&mut before.node, order);
+        let sort = |node: &mut Node<ModelPeer, X>| reorder(node, &[]);
+        let runs = self.run_all_from(before, input, &sort, &mut Tally::default())?;
         Ok(mapped(runs, |explained| explained.outcome))
     }
 

@@ -6,6 +6,7 @@ use rumormill_core::{Bias, Neighborhood, Protocol, Ticks};
 use super::{Caller, Cast, HostedNode, Hosting};
 use crate::ModelPeer;
 use crate::world::lockstep::RoundLimit;
+use crate::world::orders::Order;
 use crate::world::{Fault, Predicate, Scheduler, Setting, World, WorldError};
 
 /// The maximum number of events in a round. Each event takes a few stack frames.
@@ -17,15 +18,16 @@ impl Hosting {
     pub(crate) fn in_lockstep<X: Protocol<ModelPeer>>(
         self,
         start: impl Fn(u8) -> X,
-        Cast { first_views, requests, caller }: Cast<'_, X>,
+        Cast { first_views, requests, caller, orders }: Cast<'_, X>,
         loss: Bias,
         round: Ticks,
         stop: Option<Predicate<HostedNode<X>, Caller<X>>>,
         max_paths: usize,
     ) -> Result<World<HostedNode<X>, Caller<X>>, WorldError> {
+        let is_shuffled = orders.is_drawn(Order::Views);
         let nodes = Neighborhood::complete((0..self.nodes).map(ModelPeer)).map(|view| {
             let me = view.me();
-            self.node(me, start(me.0), first_views.as_deref(), view.peers().to_vec())
+            self.node(me, start(me.0), first_views.as_deref(), view.peers().to_vec(), is_shuffled)
         });
         let mut setting = Setting::new(nodes.collect(), caller, Scheduler::Lockstep);
         setting.first_requests = self.inputs(requests);
@@ -33,7 +35,8 @@ impl Hosting {
         if loss.numerator() > 0 {
             setting.faults.loss = Fault::Chance(loss);
         }
-        let world = World::builder(setting).round_length(round).build()?;
+        let builder = World::builder(setting).wrapping(HostedNode::access(), orders);
+        let world = builder.round_length(round).build()?;
         let mut engine = world.engine().fork();
         engine.rules.round_limit = Some(RoundLimit { events: MAX_EVENTS, paths: max_paths });
         Ok(world.with_engine(engine))

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Call;
 use super::detector::apply;
+use crate::lists::shuffle;
 use crate::world::typed::HostAccess;
 use crate::{ModelPeer, panic_message};
 
@@ -77,6 +78,39 @@ pub(super) enum Keeper {
         /// The number of first neighbours whose addition the `Node` has yet to report.
         unreported: usize,
     },
+    /// The node draws the order of its first view when it starts. This keeper then takes over.
+    AfterShuffle(Box<Self>),
+}
+
+impl Keeper {
+    fn first_view(&self) -> Option<&FirstView> {
+        match self {
+            Self::Host | Self::Checker => None,
+            Self::Protocol { first_view, .. } => Some(first_view),
+            Self::AfterShuffle(keeper) => keeper.first_view(),
+        }
+    }
+
+    /// Whether the first view must be shuffled. Only the first call can return true.
+    fn take_shuffle(&mut self) -> bool {
+        let Self::AfterShuffle(keeper) = self else { return false };
+        *self = Self::clone(keeper);
+        true
+    }
+}
+
+/// Puts the peers into this order, or sorts them if `order` is empty.
+fn reorder(peers: &mut [ModelPeer], order: &[ModelPeer]) {
+    peers.sort_unstable_by_key(|peer| (order.iter().position(|it| it == peer), *peer));
+}
+
+fn reorder_view(view: &mut Neighborhood<ModelPeer>, order: &[ModelPeer]) {
+    let mut peers = view.peers().to_vec();
+    reorder(&mut peers, order);
+    for peer in peers {
+        view.remove(&peer);
+        view.add(peer).expect("the peer was just in the view");
+    }
 }
 
 /// The view with which a node of an overlay starts: a random subset of the candidates.
@@ -129,7 +163,29 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
     }
 
     pub(crate) fn is_in_overlay(&self) -> bool {
-        matches!(self.keeper, Keeper::Protocol { .. })
+        self.keeper.first_view().is_some()
+    }
+
+    /// Makes a node that has not started draw the order of its first view.
+    pub(super) fn shuffle_first_view(&mut self) {
+        self.keeper = Keeper::AfterShuffle(self.keeper.clone().into());
+    }
+
+    /// The view, or the candidates for it if a node of an overlay has no neighbour yet.
+    fn ordered_peers(node: &Node<ModelPeer, Self>) -> &[ModelPeer] {
+        match (node.protocol.keeper.first_view(), node.neighborhood.peers()) {
+            (None, _) => &node.protocol.view,
+            (Some(first_view), []) => &first_view.candidates,
+            (Some(_), peers) => peers,
+        }
+    }
+
+    fn reorder(node: &mut Node<ModelPeer, Self>, order: &[ModelPeer]) {
+        reorder(&mut node.protocol.view, order);
+        reorder_view(&mut node.neighborhood, order);
+        if let Keeper::Protocol { first_view, .. } = &mut node.protocol.keeper {
+            reorder(&mut first_view.candidates, order);
+        }
     }
 
     /// The node's next incarnation, before it starts.
@@ -159,6 +215,8 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
                 other => other,
             },
             lost: |input| Input::Lost(input.into()),
+            ordered_peers: Self::ordered_peers,
+            reorder: Self::reorder,
         }
     }
 
@@ -188,6 +246,8 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
         context: &mut Cx<'_, Self>,
         handler: impl FnOnce(&mut X, &mut Cx<'_, X>),
     ) {
+        // A view that the protocol may change does not report its readers.
+        READS_VIEW.set(true);
         let wiring = Wiring { message: identity, timer: identity, route: Route::Application };
         context.layer(&mut Pending::new(), wiring, |context| handler(&mut self.protocol, context));
     }
@@ -227,10 +287,17 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for HostedNode<X> {
     type Notice = X::Notice;
 
     fn on_start(&mut self, context: &mut Cx<'_, Self>) {
+        let is_shuffled = self.keeper.take_shuffle();
         if let Keeper::Protocol { first_view, unreported } = &mut self.keeper {
-            for peer in context.choose(&first_view.candidates, first_view.size) {
+            let mut peers = context.choose(&first_view.candidates, first_view.size);
+            if is_shuffled {
+                shuffle(&mut peers, |outcomes| context.random(outcomes));
+            }
+            for peer in peers {
                 *unreported += usize::from(context.add_neighbor(peer).is_ok());
             }
+        } else if is_shuffled {
+            shuffle(&mut self.view, |outcomes| context.random(outcomes));
         }
         self.step(context, X::on_start);
     }
