@@ -30,6 +30,8 @@ pub trait Peer:
     /// single forged datagram could then remove a peer from every view.
     ///
     /// Identities without an address, such as integers, never supersede each other.
+    // A view searches its peers with this for each message. Only inlining removes that search for integers.
+    #[inline]
     fn supersedes(&self, earlier: &Self) -> bool {
         let _ = earlier;
         false
