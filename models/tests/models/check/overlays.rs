@@ -255,6 +255,16 @@ fn walks_refute_an_invariant_before_a_long_search_and_at_any_limit() {
 }
 
 #[test]
+fn a_set_of_peers_does_not_count_as_growing() {
+    for states in [1000, 5000, 20_000] {
+        let check = ClusterCheck::new(Mesh::default()).nodes(4).in_flight(2);
+        let check = check.always("any", |_| true).limits(Limits { states, ..Limits::default() });
+        let text = check.cold_start(false).explore().expect_err("it is too large").to_string();
+        assert!(!has_parts(text, &["incomplete"]).contains("keeps growing"));
+    }
+}
+
+#[test]
 #[cfg(feature = "stress")]
 fn stress_refuses_a_topology() {
     let check = cyclon().sometimes("any", |_| true);
