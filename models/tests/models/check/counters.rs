@@ -153,3 +153,52 @@ fn a_search_that_does_not_end_names_the_growing_field() {
     let finite = large.limits(limits).explore().expect_err("it is too large");
     assert!(!has_parts(finite.to_string(), &["incomplete"]).contains("keeps growing"));
 }
+
+/// Node 0 sends a record in three fragments. The receiver of all three stores a version that is one too high.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Reassembler {
+    version: u8,
+    fragments: u8,
+}
+
+impl Protocol<ModelPeer> for Reassembler {
+    /// The index of a fragment, or `None` for the periodic announcement of the version.
+    type Message = Option<u8>;
+    type Timer = ();
+    type Request = ();
+    type Notice = Never;
+
+    fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, (): ()) {
+        self.version = 1;
+        (0..3).for_each(|index| context.send_to_all(Some(index)));
+        context.set_timer(Ticks(100), ());
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, ModelPeer, Self>, (): ()) {
+        context.set_timer(Ticks(100), ());
+        context.send_to_all(None);
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, ModelPeer, Self>, _: ModelPeer, part: Option<u8>) {
+        match part {
+            Some(index) => self.fragments |= 1 << index,
+            None => self.version = 1,
+        }
+        if self.fragments == 0b111 {
+            self.version = 2;
+        }
+    }
+}
+
+pub(super) fn reassembly() -> ClusterCheck<ModelPeer, Reassembler> {
+    let check = ClusterCheck::new(Reassembler::default()).nodes(2).restarts(0).request(0, ());
+    check.eventually_always("both agree", |cluster| cluster.agree_on(|it| it.version))
+}
+
+#[test]
+fn a_bound_hides_no_bug_that_needs_three_messages_in_flight() -> Result<(), CheckError> {
+    reassembly().in_flight(2).explore()?;
+    refuted(reassembly(), &["version: 2"]);
+    refuted(reassembly().bound("always holds", |it| it.version <= 100), &["version: 2"]);
+    Ok(())
+}
