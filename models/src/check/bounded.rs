@@ -189,9 +189,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             has_dropped,
             prefixes: Prefixes::Bounded,
             postponed: BTreeSet::new(),
+            silent_after_drops: BTreeSet::new(),
             never_held: unwitnessed().map(|(_, it)| it.property).collect(),
         };
-        bounded.add_postponed_timers(&explored);
+        bounded.add_caveats(&explored);
         if self.cross_check {
             let model =
                 SharedModel { world: world.into(), properties: self.graph_properties().into() };
@@ -231,8 +232,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 }
 
 impl Bounded {
-    /// Records the postponed timers on which the graph's liveness verdicts rely.
-    pub(super) fn add_postponed_timers(&mut self, explored: &Exploration) {
+    /// Records the postponed timers and the dropped messages on which the graph's liveness verdicts rely.
+    pub(super) fn add_caveats(&mut self, explored: &Exploration) {
+        self.silent_after_drops.extend(explored.silent_after_drops());
         let verdicts = explored.verdicts.iter().enumerate();
         for (index, verdict) in verdicts.filter(|it| it.1.notion == AgainIfFair) {
             let timers = explored.postponed_timers(index).into_iter();

@@ -96,7 +96,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     }
 
     /// Repeats a successful bounded search from the starts that it has not visited. Adds any further
-    /// assumptions about timers to `bounded`.
+    /// caveats to `bounded`.
     pub(super) fn explore_starts(
         &self,
         mut survey: Survey<X>,
@@ -122,7 +122,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             };
             self.judge_silence(&world, &mut explored, indices.iter().copied())?;
             let Some(refuted) = explored.verdicts.iter().position(|it| !it.holds) else {
-                bounded.add_postponed_timers(&explored);
+                bounded.add_caveats(&explored);
                 return Ok(Prefixes::Unbounded);
             };
             let run = explored.verdicts[refuted].evidence.as_ref().ok_or(ExecutionError::Empty)?;

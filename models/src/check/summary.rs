@@ -78,6 +78,8 @@ pub(super) struct Bounded {
     /// Pairs of a liveness property and a timer that it relies on, although other events can
     /// postpone that timer for ever.
     pub(super) postponed: BTreeSet<(&'static str, String)>,
+    /// The "eventually silent" properties whose messages the bound has dropped.
+    pub(super) silent_after_drops: BTreeSet<&'static str>,
 }
 
 /// How the runs can begin for which liveness was checked.
@@ -239,6 +241,13 @@ impl Summary {
         }
         for (name, timer) in &bounded.postponed {
             write!(f, "\n  note: `{name}` relies on the timer `{timer}`, {POSTPONED}")?;
+        }
+        for name in &bounded.silent_after_drops {
+            write!(
+                f,
+                "\n  note: the bound `in_flight` has dropped messages that `{name}` is about; \
+                 if they multiply, a larger network may never fall silent"
+            )?;
         }
         if bounded.has_dropped && !affected.is_empty() {
             let names = quoted(&affected);

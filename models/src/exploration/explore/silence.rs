@@ -11,7 +11,11 @@ use super::fairness::Fairness;
 use super::runs::run_to;
 
 /// The choices of a graph that can send a chosen message, each with a state that it then leads to.
-pub(super) struct Sending(Vec<Option<u32>>);
+pub(super) struct Sending {
+    targets: Vec<Option<u32>>,
+    /// Whether the full network drops a chosen message in some state.
+    has_dropped: bool,
+}
 
 impl Exploration {
     /// Replaces the verdict with this index by the verdict on silence. `is_chosen` has an entry for each
@@ -23,7 +27,8 @@ impl Exploration {
             let successors = engine.sending(graph.state(state), is_chosen);
             targets.extend(successors.iter().map(|it| graph.find(it.as_ref()?)));
         }
-        let sending = Sending(targets);
+        let has_dropped = (0..graph.states()).any(|it| engine.can_drop(graph.state(it), is_chosen));
+        let sending = Sending { targets, has_dropped };
         let fairness = Fairness::of(graph, engine);
         let evidence = sending.component(fairness).and_then(|component| {
             let (from, to) = sending.first_step(fairness, &component)?;
@@ -32,6 +37,13 @@ impl Exploration {
         self.verdicts[property].holds = evidence.is_none();
         self.verdicts[property].evidence = evidence;
         self.sending.insert(property, sending);
+    }
+
+    /// The "eventually silent" properties whose messages the full network has dropped. These drops may be all that
+    /// ends a broadcast storm.
+    pub(crate) fn silent_after_drops(&self) -> impl Iterator<Item = &'static str> {
+        let dropped = self.sending.iter().filter(|(_, sending)| sending.has_dropped);
+        dropped.map(|(index, _)| self.verdicts[*index].property)
     }
 }
 
@@ -48,7 +60,7 @@ impl Sending {
         let step_from = |&state: &u32| {
             let choices = fairness.graph.choices_of(state);
             let mut staying = choices.filter(|it| fairness.stays(*it, &members));
-            Some((state, staying.find_map(|choice| self.0[choice])?))
+            Some((state, staying.find_map(|choice| self.targets[choice])?))
         };
         component.iter().filter_map(step_from).min()
     }

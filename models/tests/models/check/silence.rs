@@ -11,6 +11,8 @@ use super::{has_parts, refuted};
 enum Habit {
     RelaysOnce,
     RelaysAlways,
+    /// Relays three copies with a probability of 1/2, so the rumours multiply.
+    Storms,
     /// Answers a rumour, and repeats the answer to the same process until that acknowledges it.
     Insists,
 }
@@ -53,7 +55,10 @@ impl<P: Peer> Protocol<P> for Relay<P> {
     }
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, (): ()) {
-        if !self.knows || self.habit == Habit::RelaysAlways {
+        if self.habit == Habit::Storms {
+            let copies = 3 * context.random(2);
+            (0..copies).for_each(|_| context.send_to_all(Message::Rumour));
+        } else if !self.knows || self.habit == Habit::RelaysAlways {
             context.send_to_neighbors(Message::Rumour, 1);
         }
         self.knows = true;
@@ -85,6 +90,18 @@ fn a_relay_loop_is_refuted_and_heartbeats_are_not() -> Result<(), CheckError> {
         check(Habit::RelaysOnce).eventually_silent("all", |_| true),
         &["eventually silent: all"],
     );
+    Ok(())
+}
+
+#[test]
+fn a_storm_that_only_the_full_network_ends_is_named() -> Result<(), CheckError> {
+    const NOTE: &str = "has dropped messages that `it ends` is about";
+    has_parts(check(Habit::Storms).restarts(0).explore()?.to_string(), &[NOTE]);
+
+    // The full network drops heartbeats here, but no node ever sends an answer.
+    let calm = ClusterCheck::new(Relay { habit: Habit::RelaysOnce, knows: false, owes: None });
+    let calm = calm.nodes(2).eventually_silent("it ends", |message| *message == Message::Answer);
+    assert!(!calm.explore()?.to_string().contains(NOTE));
     Ok(())
 }
 

@@ -28,6 +28,14 @@ impl Engine {
         fork
     }
 
+    /// Whether the full network can drop a chosen message in this encoded state. `is_chosen` has an entry for
+    /// each interned message.
+    pub(crate) fn can_drop(&self, state: &[u8], is_chosen: &[bool]) -> bool {
+        let state = self.decoded(state);
+        let has_chosen = state.flights.iter().any(|flight| is_chosen[flight.message as usize]);
+        has_chosen && self.rules.is_overfull(&state)
+    }
+
     /// Turns a finite run of this bounded engine into a run without a bound. Each message that the
     /// full network has dropped stays in flight instead.
     pub(crate) fn without_drops(&self, run: &[&[u8]]) -> Vec<Vec<u8>> {
