@@ -1,9 +1,11 @@
 //! Checks a protocol under the conditions in which a cluster
 //! [hosts](rumormill_core::cluster::hosting) it. Start with [`ClusterCheck`].
 
+mod assumptions;
 mod bounded;
 mod browse;
 pub(crate) mod calls;
+mod crashes;
 mod early;
 mod exact;
 mod exhaustive;
@@ -33,6 +35,7 @@ use std::time::Duration;
 use rumormill_core::unstable::hosting::Codec;
 use rumormill_core::{Durable, Peer, Protocol};
 
+pub use crate::world::assumptions::Delays;
 pub use exact::Probabilities;
 pub use report::{CheckError, Counterexample};
 pub use summary::Summary;
@@ -47,6 +50,7 @@ pub mod unstable {
 
 use crate::explore::{Limits, PropertyKind};
 use crate::property::title;
+use crate::world::assumptions::Assumptions;
 use crate::world::hosted::Hosting;
 use crate::world::orders::{Order, Orders, Treatment};
 use crate::{ClusterProperty, ClusterState};
@@ -106,7 +110,7 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     start: Start<X>,
     requests: Vec<(u8, X::Request)>,
     properties: Vec<ClusterProperty<P, X>>,
-    bounds: Vec<Bound<X>>,
+    bounds: Vec<NodePredicate<X>>,
     /// Whether runs go on outside the bounds, where only the failure detector's mistakes end.
     passes_bounds: bool,
     calls: Calls<P, X>,
@@ -117,6 +121,8 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     /// The user's choice of `false_suspicions`, whose default depends on the topology.
     chosen_suspicions: Option<bool>,
     rounds: Rounds,
+    /// The predicate whose share `simulate` reports.
+    counted: Option<NodePredicate<X>>,
     limits: Limits,
     cross_check: bool,
     #[cfg(feature = "stress")]
@@ -125,9 +131,9 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     observe_for: Duration,
 }
 
-/// A predicate that limits the states of each node; see [`ClusterCheck::bound`].
+/// A named predicate on the state of one node.
 #[derive(Clone)]
-struct Bound<X> {
+struct NodePredicate<X> {
     name: &'static str,
     holds: Arc<dyn Fn(&X) -> bool + Send + Sync>,
 }
@@ -169,11 +175,13 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 calls: 0,
                 lazy_views: false,
                 is_overlay: false,
+                assumptions: Assumptions::default(),
             },
             overlay: None,
             orders: Orders::treating(&[Order::Views], Treatment::Drawn),
             chosen_suspicions: None,
             rounds: Rounds::default(),
+            counted: None,
             limits: Limits::default(),
             cross_check: false,
             #[cfg(feature = "stress")]
@@ -243,7 +251,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// the voter model.
     ///
     /// `explore` decides this property for any number of messages in flight, and refuses to combine
-    /// it with `in_flight` or `loss(false)`. `stress` treats it like `eventually_always`.
+    /// it with `in_flight`, `loss(false)`, `delays` or `ordered_links`. `stress` treats it like `eventually_always`.
     #[doc(alias("convergence", "almost_surely"))]
     pub fn eventually_always_if_random(
         self,
@@ -269,7 +277,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// `count <= 2` cannot fail under the bound `count <= 2`.
     ///
     /// **For `eventually_always` and `eventually_silent`**, a run goes on outside the bound, with loss,
-    /// requests and the remaining restarts. Only the failure detector makes no new mistakes there. The check
+    /// requests and the remaining restarts. Only the failure detector makes no new mistakes there, and
+    /// [eventually short](Delays::EventuallyShort) delays are short there. The check
     /// passes only if that search ends by itself. If the counter keeps growing without faults, the error is
     /// [`CheckError::Unsettled`].
     ///
@@ -281,7 +290,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         name: &'static str,
         holds: impl Fn(&X) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.bounds.push(Bound { name, holds: Arc::new(holds) });
+        self.bounds.push(NodePredicate { name, holds: Arc::new(holds) });
         self
     }
 
@@ -344,7 +353,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
 
     /// For `explore`: whether any message can be lost. Otherwise only crashes and an explicit
     /// [`in_flight`](Self::in_flight) lose messages. This matters only for liveness: an invariant
-    /// cannot tell a lost message from a late one.
+    /// cannot tell a lost message from a late one, unless the check assumes short [`delays`](Self::delays) or
+    /// [`ordered_links`](Self::ordered_links).
     pub fn loss(mut self, allowed: bool) -> Self {
         self.hosting.loss = allowed;
         self

@@ -28,6 +28,9 @@ use crate::{ModelPeer, panic_message};
 pub(super) const DEFAULT_IN_FLIGHT: usize = 2;
 /// The default bound is raised up to this number.
 const MAX_RAISED_IN_FLIGHT: usize = 64;
+/// The further states that a check which has passed may spend on a higher bound. No bound may be enough, for
+/// example if messages to a node that has not started pile up.
+const RAISING_BUDGET: usize = 200_000;
 
 /// The complete graph of a bounded world, in which no property has a counterexample.
 struct Passed<X: Protocol<ModelPeer>> {
@@ -51,7 +54,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ) -> Result<(Bounded, u64), CheckError> {
         let shared = survey.as_deref_mut().filter(|it| it.lazy_views == hosting.lazy_views);
         let fresh = self.world(Hosting { in_flight: None, ..hosting })?;
-        match self.passing_graph(shared.as_ref().map_or(&fresh, |it| &it.world)) {
+        match self.widest_graph(shared.as_ref().map_or(&fresh, |it| &it.world)) {
             Ok(passed) => {
                 if let Some(survey) = shared {
                     survey.skip_visited(&passed.explored.graph);
@@ -67,15 +70,38 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
     }
 
+    /// Like [`passing_graph`](Self::passing_graph), with the user's bound or the default. If the assumptions rule
+    /// out the searches without a bound, the default is raised while it drops messages, within a budget.
+    fn widest_graph(&self, unbounded: &HostedWorld<X>) -> Result<Passed<X>, CheckError> {
+        let in_flight = self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
+        let mut passed = self.passing_graph(unbounded, in_flight, self.limits)?;
+        if self.hosting.in_flight.is_some() || self.hosting.assumptions.allow_any_delay() {
+            return Ok(passed);
+        }
+        let states =
+            self.limits.states.min(passed.explored.graph.states() as usize + RAISING_BUDGET);
+        while let Some(in_flight) = raised(passed.in_flight).filter(|_| passed.has_dropped) {
+            match self.passing_graph(unbounded, in_flight, Limits { states, ..self.limits }) {
+                Err(error) if error.is_at_limit() => break,
+                wider => passed = wider?,
+            }
+        }
+        Ok(passed)
+    }
+
     /// Bounds the world's network, and explores it. Fails if a property has a counterexample.
     ///
     /// A message that the full network drops counts as lost. If the user has allowed neither loss nor
     /// a bound, then no counterexample may depend on such a drop, and the bound is raised instead.
-    fn passing_graph(&self, unbounded: &HostedWorld<X>) -> Result<Passed<X>, CheckError> {
+    fn passing_graph(
+        &self,
+        unbounded: &HostedWorld<X>,
+        mut in_flight: usize,
+        mut limits: Limits,
+    ) -> Result<Passed<X>, CheckError> {
         let may_drop = self.hosting.loss || self.hosting.in_flight.is_some();
-        let mut in_flight = self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
+        let max_states = limits.states;
         let mut undecided = None;
-        let mut limits = self.limits;
         loop {
             let world = unbounded.with_engine(unbounded.engine().dropping_above(in_flight));
             let earlier_drops = world.tally().crowded_out;
@@ -84,6 +110,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 _ => error,
             })?;
             let has_dropped = world.tally().crowded_out > earlier_drops;
+            if first_refuted(&explored).is_none_or(|it| it.notion != Always) {
+                Self::require_no_starvation(&world, &explored)?;
+            }
             let Some(verdict) = first_refuted(&explored) else {
                 return Ok(Passed { world, explored, in_flight, has_dropped });
             };
@@ -91,18 +120,16 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 return Err(CheckError::History(HistoryError::Undecided));
             } else if may_drop || !has_dropped {
                 return Err(self.counterexample(&world, &explored, verdict)?);
-            } else if verdict.notion == Always {
+            } else if verdict.notion == Always && world.engine().assumptions().are_none() {
                 let run = self.with_delays(&world, &explored, verdict)?;
                 return Err(self.refutation(unbounded, run, None)?);
             }
             let error = needs_drop(verdict.property, in_flight);
-            limits = self.budget(explored.graph.states() as usize);
+            limits.states = self.budget(explored.graph.states() as usize).states.min(max_states);
             drop(explored);
             self.refute_without_drops(unbounded, in_flight)?;
-            in_flight += in_flight / 2;
-            if in_flight > MAX_RAISED_IN_FLIGHT {
-                return Err(error);
-            }
+            let Some(higher) = raised(in_flight) else { return Err(error) };
+            in_flight = higher;
             undecided = Some(error);
         }
     }
@@ -241,6 +268,11 @@ impl Bounded {
             self.postponed.extend(timers.map(|timer| (verdict.property, timer)));
         }
     }
+}
+
+/// The next higher bound on the messages in flight, if there is one.
+fn raised(in_flight: usize) -> Option<usize> {
+    Some(in_flight + in_flight / 2).filter(|it| *it <= MAX_RAISED_IN_FLIGHT)
 }
 
 /// The verdict to report as a counterexample. Invariants go first.

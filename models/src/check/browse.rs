@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use rumormill_core::Protocol;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
-use super::model::{FIRST_OWN, HostedProperty, HostedWorld, IS_LINEARIZABLE, cluster};
+use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
 use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Property;
@@ -15,6 +15,7 @@ use crate::explore::PropertyKind::Sometimes;
 use crate::random::count;
 use crate::stateright::ErasedModel;
 use crate::world::hosted::Hosting;
+use crate::world::orders::Orders;
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The model of [`explore`](Self::explore) as a stateright `Model`. Its network holds
@@ -25,10 +26,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// properties need fairness, so [`undecided`](ErasedModel::undecided) lists them.
     ///
     /// # Errors
-    /// When a setting is invalid.
+    /// - A setting is invalid, or the check assumes [`Delays::Short`](super::Delays::Short).
+    /// - The order of the first views may matter, and there are more orders than four complete views have.
     #[doc(alias("checker", "model"))]
     pub fn stateright_model(&self) -> Result<ErasedModel, CheckError> {
-        Ok(ErasedModel::of(&self.stateright_world()?, self.checked_properties()))
+        self.refuse_short_delays("stateright would not notice messages that starve a timer")?;
+        let hosting = self.stateright_settings()?;
+        let world = self.with_sufficient_orders(hosting)?.world(hosting)?;
+        Ok(ErasedModel::of(&world, self.checked_properties()))
     }
 
     /// Serves stateright's explorer on this port of 127.0.0.1, until the process exits. Prints the
@@ -43,7 +48,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// When the port cannot be bound, or a setting is invalid.
     #[doc(alias("serve", "explorer"))]
     pub fn browse(&self, port: u16) -> Result<Infallible, CheckError> {
-        let world = self.stateright_world()?;
+        let hosting = self.stateright_settings()?;
+        let (check, caveat) = match self.with_sufficient_orders(hosting) {
+            Ok(check) => (check, ""),
+            Err(_too_many) => {
+                (self.with_orders(&Orders::default()), ", and one order of the first views")
+            }
+        };
+        let world = check.world(hosting)?;
         // Try the port first, because stateright would panic.
         let address = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
             .and_then(|it| it.local_addr())
@@ -51,7 +63,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let messages = count(self.stateright_in_flight() as u64, "message");
         let _a_closed_terminal_is_no_failure = writeln!(
             io::stderr(),
-            "Open http://{address} to explore runs with up to {messages} in flight. Ctrl-C stops the server."
+            "Open http://{address} to explore runs with up to {messages} in flight{caveat}. Ctrl-C stops the server."
         );
         ErasedModel::of(&world, self.shown_properties()).served(address);
         Err(CheckError::Serve(io::ErrorKind::ConnectionAborted))
@@ -61,9 +73,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT)
     }
 
-    fn stateright_world(&self) -> Result<HostedWorld<X>, CheckError> {
+    fn stateright_settings(&self) -> Result<Hosting, CheckError> {
         let in_flight = Some(self.stateright_in_flight());
-        self.world(Hosting { in_flight, ..self.model_settings()? })
+        Ok(Hosting { in_flight, ..self.model_settings()?.for_safety() })
     }
 
     /// The properties on which a check's result depends.

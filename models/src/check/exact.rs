@@ -18,6 +18,7 @@ use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{ExploreError, Limits, explore};
 use crate::progress::while_printing;
 use crate::random::count;
+use crate::world::assumptions::Assumptions;
 use crate::world::hosted::{Caller, HostedNode, Hosting};
 use crate::world::orders::{Order, Orders, Treatment};
 use crate::world::{Predicate, WorldError};
@@ -43,6 +44,7 @@ pub struct Probabilities {
     property: &'static str,
     nodes: u8,
     conditions: Rounds,
+    assumptions: Assumptions,
     distribution: Distribution,
     /// The orders that may matter, and of which only one was tried.
     kept: Vec<Order>,
@@ -98,10 +100,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// With a [`round_length`](Self::round_length), timers wait for their durations. Without one, the
     /// printed result begins with a warning if timers of different durations have fired.
     ///
+    /// The messages of the start and of the requests arrive after the first timers have fired, unless the check
+    /// assumes [`Delays::Short`](super::Delays::Short).
+    ///
     /// The protocol must have finitely many states; [`bound`](Self::bound) does not apply.
     ///
     /// # Errors
     /// - No property has this name, the property is an invariant, or a setting is invalid.
+    /// - The check has [`crashes`](Self::crashes).
     /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
     /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
     /// - A timer waits for over 1,000 rounds, or the waiting needs over a million states.
@@ -109,6 +115,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
         let goal = self.property_named(property)?;
         let hosting = Hosting { cold_start: false, ..self.settings_for(MAX_NODES)? };
+        if self.rounds.crashes.is_some() {
+            let reason = "`exact` has no faults but loss, unlike `simulate`";
+            return Err(CheckError::Unsupported { setting: "crashes", reason });
+        }
         within("the number of rounds", rounds, 0..=MAX_ROUNDS)?;
         let solve = || catching(|| self.solve_for_orders(hosting, &goal, rounds));
         let (distribution, kept) = while_printing("computing exact probabilities", solve)?;
@@ -116,6 +126,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             property: goal.name,
             nodes: hosting.nodes,
             conditions: Rounds { timing: Timing::Lockstep, ..self.rounds },
+            assumptions: hosting.assumptions,
             distribution,
             kept,
         })
@@ -303,7 +314,7 @@ impl fmt::Display for Probabilities {
             writeln!(f, "  P(within {}): {}", count(rounds, "round"), readable(probability))?;
         }
         writeln!(f, "  P(ever): {}", readable(ever))?;
-        self.conditions.fmt(f)?;
+        self.conditions.write_conditions(f, self.assumptions)?;
         self.kept.iter().try_for_each(|order| write_kept(f, *order))
     }
 }

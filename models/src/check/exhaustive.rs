@@ -55,7 +55,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The first views are tried in every order, unless a [`Topology`](super::Topology) lists them. If the check
     /// depends on that order and there are too many, the summary says that it has tried only one.
     ///
-    /// Timers can fire at any time. Liveness is checked under three fairness assumptions:
+    /// Timers can fire at any time, unless you assume short [`delays`](Self::delays). With `Delays::Short` or
+    /// [`ordered_links`](Self::ordered_links), all properties have a bound on the messages in flight. It grows until
+    /// it drops no message, or costs too many states.
+    ///
+    /// Liveness is checked under three fairness assumptions:
     ///
     /// - Every node's view of the members is eventually correct.
     /// - A timer that is armed infinitely often eventually fires. If a verdict relies on a timer
@@ -81,6 +85,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let hosting =
             Hosting { lazy_views: hosting.false_suspicions && !hosting.is_overlay, ..hosting };
         let liveness = self.liveness_names().next();
+        let hosting = if liveness.is_none() { hosting.for_safety() } else { hosting };
+        if self.random_names().next().is_some() && !hosting.assumptions.are_none() {
+            let setting =
+                if hosting.assumptions.ordered_links { "ordered_links" } else { "delays" };
+            let reason =
+                "`eventually_always_if_random` lets timers and deliveries occur in any order";
+            return Err(CheckError::Unsupported { setting, reason });
+        }
         if liveness.is_some() && !self.bounds.is_empty() {
             return self.explore_with_bounds(hosting);
         }
@@ -117,7 +129,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             }
             Unbounded::NotTried => {
                 let (bounded, mut unwitnessed) = graphs()?;
-                if unwitnessed != 0 && hosting.in_flight.is_none() {
+                if hosting.in_flight.is_none() && !hosting.assumptions.allow_any_delay() {
+                    unwitnessed &= unwitnessed_in_walks;
+                } else if unwitnessed != 0 && hosting.in_flight.is_none() {
                     // Only the default bound may have kept a request or a call from completing.
                     unwitnessed &= self.search_safety(hosting)?.unwitnessed();
                 }
@@ -146,7 +160,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     pub(super) fn explore_unbounded(&self, hosting: Hosting) -> Result<Unbounded, CheckError> {
         let is_needed = self.safety_names().chain(self.random_names()).next().is_some();
-        if hosting.in_flight.is_some() || !is_needed {
+        if hosting.in_flight.is_some() || !hosting.assumptions.allow_any_delay() || !is_needed {
             return Ok(Unbounded::NotTried);
         }
         self.search_safety(hosting)

@@ -121,13 +121,18 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 Err(error) => return Ok(Prefixes::GaveUp(error.to_string())),
             };
             self.judge_silence(&world, &mut explored, indices.iter().copied())?;
-            let Some(refuted) = explored.verdicts.iter().position(|it| !it.holds) else {
+            let starvation = explored.starvation().map_err(ExploreError::from)?;
+            let refuted = explored.verdicts.iter().position(|it| !it.holds).unwrap_or(0);
+            let Some(run) = starvation.as_ref().or(explored.verdicts[refuted].evidence.as_ref())
+            else {
                 bounded.add_caveats(&explored);
                 return Ok(Prefixes::Unbounded);
             };
-            let run = explored.verdicts[refuted].evidence.as_ref().ok_or(ExecutionError::Empty)?;
             match survey.convergence.complete(indices[refuted], &explored.classes(run), run.back_to)
             {
+                Ok(Some(run)) if starvation.is_some() => {
+                    return Err(Self::starvation(&survey.world, &run.states)?);
+                }
                 Ok(Some(run)) => return Err(self.divergence(&survey.world, &run)?),
                 Ok(None) => survey.unvisited = survey.convergence.starts().collect(),
                 Err(why) => return Ok(Prefixes::GaveUp(why.to_string())),

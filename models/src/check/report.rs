@@ -79,7 +79,7 @@ pub enum CheckError {
     /// The `sometimes` property of this name never held.
     #[error(
         "✗ sometimes: {0}\n  it never held while all nodes were running; if it should, add requests, \
-         messages in flight or seeds, or widen any `bound`\n  \
+         messages in flight or seeds, widen any `bound`, or drop any `delays` and `ordered_links`\n  \
          note: `explore` searches only a bounded network if `in_flight` is set, \
          or if its unbounded search gives up; then try a larger `in_flight`, or `sample`"
     )]
@@ -261,6 +261,9 @@ pub enum CheckError {
     SilenceAsGoal(&'static str),
     /// A run has left a [`bound`](super::ClusterCheck::bound), and has then not settled although all faults
     /// had ceased. The liveness properties have no verdict, since the run might still settle later.
+    ///
+    /// With short [`delays`](super::ClusterCheck::delays), this error also reports messages that can keep a timer
+    /// waiting for ever.
     #[error(transparent)]
     Unsettled(Box<Counterexample>),
     /// With its [`round_length`](super::ClusterCheck::round_length), `exact` cannot afford a timer's wait.
@@ -278,6 +281,15 @@ pub enum CheckError {
     /// The explorer cannot listen on its port.
     #[error("cannot serve the explorer: {0}; choose another port, or 0 for any free one")]
     Serve(std::io::ErrorKind),
+    /// The chosen tool cannot honour a setting of the check.
+    #[error("`{setting}` is not supported here, because {reason}; remove it for this call")]
+    #[non_exhaustive]
+    Unsupported {
+        /// The call that has made the setting.
+        setting: &'static str,
+        /// Why the tool cannot honour it.
+        reason: &'static str,
+    },
 }
 
 /// The kinds of the stated properties that a search was to decide.
@@ -354,6 +366,11 @@ impl From<ExploreError> for CheckError {
 }
 
 impl CheckError {
+    /// Whether a search was too large to reach a verdict.
+    pub(super) fn is_at_limit(&self) -> bool {
+        matches!(self, Self::Undecided { .. } | Self::Explore(ExploreError::Incomplete { .. }))
+    }
+
     /// The name of the property that fails; `None` for another cause, such as a panic or a limit.
     #[must_use]
     pub fn property(&self) -> Option<&'static str> {

@@ -5,10 +5,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rumormill_core::{Bias, Peer, Protocol, Ticks};
 
+use super::crashes::Crashes;
 use super::{CheckError, ClusterCheck, within};
 use crate::durations::{Durations, ENDLESS_ROUND};
 use crate::explore::PropertyKind::Always;
 use crate::random::count;
+use crate::world::assumptions::Assumptions;
 use crate::{ClusterProperty, panic_message};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,6 +21,7 @@ pub(super) struct Rounds {
     pub(super) length: Option<Ticks>,
     /// The number of rounds after which a run is abandoned.
     pub(super) limit: u32,
+    pub(super) crashes: Option<Crashes>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,7 +32,13 @@ pub(super) enum Timing {
 
 impl Default for Rounds {
     fn default() -> Self {
-        Self { loss: Bias::NEVER, timing: Timing::Lockstep, length: None, limit: 1000 }
+        Self {
+            loss: Bias::NEVER,
+            timing: Timing::Lockstep,
+            length: None,
+            limit: 1000,
+            crashes: None,
+        }
     }
 }
 
@@ -124,19 +133,26 @@ impl Rounds {
         }
     }
 
-    pub(super) fn describe_loss(&self) -> String {
-        match self.loss.numerator() {
+    pub(super) fn describe_faults(&self) -> String {
+        let loss = match self.loss.numerator() {
             0 => "no loss".into(),
             lost => format!("independent loss of {lost}/{}", self.loss.denominator()),
+        };
+        match self.crashes {
+            Some(crashes) => format!("{loss}, {crashes}"),
+            None => loss,
         }
     }
-}
 
-/// The lines that say what an answer rests on.
-impl fmt::Display for Rounds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes the lines that say what an answer rests on.
+    pub(super) fn write_conditions(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        assumptions: Assumptions,
+    ) -> fmt::Result {
         writeln!(f, "  scheduler: {}", self.describe_timing())?;
-        writeln!(f, "  with: all requests at the start, {}", self.describe_loss())?;
-        write!(f, "  without: a cold start, false suspicions, duplicates, restarts")
+        writeln!(f, "  with: all requests at the start, {}", self.describe_faults())?;
+        write!(f, "  without: a cold start, false suspicions, duplicates, restarts")?;
+        assumptions.for_safety().lines().try_for_each(|line| write!(f, "\n{line}"))
     }
 }

@@ -10,7 +10,7 @@ use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
 use crate::explore::ExploreError;
 use crate::progress::ProgressPrinter;
-use crate::world::hosted::{Hosting, SafetyProperties, WalkCounts};
+use crate::world::hosted::{Finding, Hosting, SafetyProperties, WalkCounts};
 
 /// Walks share a world, which caches their steps. To bound memory, the world is rebuilt once it has
 /// more than this many node states.
@@ -35,6 +35,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - An invariant fails or the protocol misbehaves, as in `explore`.
     /// - A `sometimes` property holds in no walk.
     /// - No walk makes all requests, or no walk answers all calls.
+    /// - With short [`delays`](Self::delays), messages keep a timer waiting for ever.
     /// - The range of seeds is empty.
     /// - The check has only liveness properties.
     #[doc(alias = "random")]
@@ -54,6 +55,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     /// Takes one walk per seed. Fails if a walk violates an invariant.
     pub(super) fn walk(&self, hosting: Hosting, seeds: Range<u64>) -> Result<Walks, CheckError> {
+        let hosting = hosting.for_safety();
         let mut world = self.world(hosting)?;
         let mut properties = SafetyProperties::new(self.world_properties());
         let mut counts = WalkCounts::default();
@@ -64,8 +66,12 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 world = self.world(hosting)?;
             }
             let walked = world.engine().random_walk(seed, &mut properties, &mut counts);
-            if let Some(violation) = walked.map_err(ExploreError::from)? {
-                return Err(self.refutation(&world, violation, Some(seed))?);
+            match walked.map_err(ExploreError::from)? {
+                None => {}
+                Some(Finding::Violation(run)) => {
+                    return Err(self.refutation(&world, run, Some(seed))?);
+                }
+                Some(Finding::Starvation(run)) => return Err(Self::starvation(&world, &run)?),
             }
         }
         Ok(Walks { counts, unwitnessed: properties.unwitnessed })

@@ -84,6 +84,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let mut runs = FairRuns::new(passing.engine(), self.rounds.limit);
         for exit in (0..graph.states()).filter(|it| world.stops_at(graph.state(*it))).take(EXITS) {
             let prefix = Vec::from_iter(graph.path_to(exit).into_iter().map(|it| graph.state(it)));
+            let has_drops = prefix.iter().any(|it| world.engine().traffic(it).is_overfull);
+            if has_drops && !hosting.assumptions.are_none() {
+                continue;
+            }
             match runs.continue_run(world.engine().without_drops(&prefix)) {
                 Ok(None) => {}
                 Ok(Some(run)) => return Err(self.unsettled(&passing, &run)?),

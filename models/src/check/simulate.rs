@@ -6,17 +6,18 @@ use std::ops::Range;
 use std::sync::OnceLock;
 use std::thread::available_parallelism;
 
-use rumormill_core::{CallId, Node, Protocol};
+use rumormill_core::{Bias, CallId, Node, Protocol};
 
 use super::rounds::{Timing, catching};
 use super::topology::complete_views;
-use super::{CheckError, ClusterCheck, Timings, within};
+use super::{CheckError, ClusterCheck, Delays, Timings, within};
 use crate::durations::Durations;
 use crate::experiments::in_parallel;
 use crate::progress::ProgressPrinter;
 use crate::simulate::{
     Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
 };
+use crate::world::assumptions::Assumptions;
 use crate::{ClusterProperty, ClusterState};
 
 const MAX_NODES: usize = 10_000_000;
@@ -42,6 +43,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     /// Each such view has a random order among up to 100 nodes. Among more, the views are rotations of one
     /// list, and the printed result says so.
     ///
+    /// To ask how far a message gets despite failures, see [`crashes`](Self::crashes) and
+    /// [`final_share`](Self::final_share).
+    ///
     /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
     ///
     /// # Errors
@@ -63,7 +67,8 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             return Err(CheckError::NoSeeds);
         }
         let mut progress = ProgressPrinter::on_terminal();
-        let mut timings = Timings::new(goal.name, self.rounds);
+        let counted = self.counted.as_ref().map(|it| it.name);
+        let mut timings = Timings::new(goal.name, self.rounds, self.hosting.assumptions, counted);
         for nodes in sizes {
             let total = seeds.end - seeds.start;
             let mut watch =
@@ -83,6 +88,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         if let Timing::Unsynchronised { period, latency } = self.rounds.timing {
             within("the period", period.0 as usize, 1..=MAX_SPAN)?;
             within("the latency", latency.0 as usize, 1..=MAX_SPAN)?;
+            self.refuse_short_delays(
+                "with `unsynchronised` clocks, the latency and the durations decide",
+            )?;
         }
         for &nodes in sizes {
             within("the number of nodes", nodes as usize, 2..=MAX_NODES)?;
@@ -92,6 +100,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             if nodes - 1 > self.start.last_node {
                 return Err(CheckError::TooManyNodes);
             }
+            self.validate_crashes(nodes)?;
         }
         Ok(())
     }
@@ -138,26 +147,44 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         };
         let setting = self.setting(nodes, seed)?;
         let durations = (setting.clock == Clock::Lockstep).then(Durations::default);
-        let pace = Pace { round: self.rounds.length()?, durations, ties: Ties::Drawn };
+        let Assumptions { delays, ordered_links } = self.hosting.assumptions;
+        let pace = Pace {
+            round: self.rounds.length()?,
+            durations,
+            ties: Ties::Drawn { ordered_links },
+            timers_wait: delays == Delays::Short,
+        };
         let mut simulation =
             Simulation::paced(setting, pace, seed, &mut caller).expect("the setting is validated");
-        let rounds = self.count_rounds(goal, &mut simulation, &mut caller)?;
+        let rounds = self.count_rounds(goal, seed, &mut simulation, &mut caller)?;
         let in_degrees = self.overlay.as_ref().map(|_| Graph::of(simulation.group()).in_degree());
         let mut timers = Durations::default();
         if let Some(durations) = simulation.durations() {
             durations.add_to(&mut timers, |timer| format!("{timer:?}"));
         }
-        Ok(Run { rounds, in_degrees, timers })
+        let live = simulation.group().alive();
+        let share = self.counted.as_ref().map(|counted| {
+            let nodes = simulation.group().nodes().filter(|it| (counted.holds)(&it.protocol));
+            Bias::new(nodes.count() as u32, live).expect("some node is spared")
+        });
+        Ok(Run { rounds, share, in_degrees, timers })
     }
 
     /// The first round after which the predicate holds, if there is one.
     fn count_rounds(
         &self,
         goal: &ClusterProperty<u32, X>,
+        seed: u64,
         simulation: &mut Simulation<X>,
         caller: &mut Caller<X>,
     ) -> Result<Option<u32>, CheckError> {
+        let crash = |round, simulation: &mut Simulation<X>, caller: &mut Caller<X>| {
+            for node in self.victims(round, simulation.group().born(), seed) {
+                simulation.stop(node, caller);
+            }
+        };
         self.handle_until(0, simulation, caller)?;
+        crash(0, simulation, caller);
         let mut requests = Vec::new();
         for (index, (node, request)) in self.requests.iter().enumerate() {
             let node = u32::from(*node);
@@ -174,7 +201,11 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         let mut evaluated_at = None;
         for round in 0..=self.rounds.limit {
             if round > 0 {
+                crash(round, simulation, caller);
                 self.run_round(round, simulation, caller)?;
+            }
+            if self.rounds.crashes.is_some_and(|crashes| round < crashes.round) {
+                continue;
             }
             // A round without events costs no evaluation, which would visit every node.
             let events = simulation.tally().messages + simulation.tally().timers;
@@ -275,6 +306,8 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
 pub(super) struct Run {
     /// The first round after which the predicate held, if there is one.
     pub(super) rounds: Option<u32>,
+    /// The share of the live nodes that satisfy the counted predicate at the end, if the check has one.
+    pub(super) share: Option<Bias>,
     /// The in-degrees at the end, if the check has a topology.
     pub(super) in_degrees: Option<Distribution>,
     pub(super) timers: Durations<String>,

@@ -34,6 +34,7 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
     /// - There are several runs with calls, and no call is answered.
     /// - The check has neither a request nor a `sometimes` property.
     /// - A setting is invalid, or the check has a [`topology`](Self::topology).
+    /// - The check assumes [`ordered_links`](Self::ordered_links), or [`delays`](Self::delays) that are always short.
     pub fn stress(&self, seeds: Range<u64>) -> Result<Summary, CheckError>
     where
         // This bound is on the method for the sake of the compiler's error message. On the `impl`,
@@ -43,7 +44,11 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
         self.validate(*NODES.end())?;
         if self.overlay.is_some() {
             return Err(CheckError::TopologyUnderStress);
+        } else if self.hosting.assumptions.ordered_links {
+            let reason = "the nodes of `stress` do not promise that order";
+            return Err(CheckError::Unsupported { setting: "ordered_links", reason });
         }
+        self.refuse_short_delays("the faults of `stress` make messages late")?;
         let mut check = StressCheck::new(self.hosting.nodes)
             .fixed_size(true)
             .seeds(seeds)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use super::Delays;
 use super::orders::write_kept;
 use crate::random::count;
 #[cfg(feature = "stress")]
@@ -146,6 +147,12 @@ impl Summary {
         }
     }
 
+    fn write_assumptions(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let has_liveness = !self.fair.is_empty() && matches!(self.covered, Covered::States(_));
+        let hosting = if has_liveness { self.hosting } else { self.hosting.for_safety() };
+        hosting.assumptions.lines().try_for_each(|line| write!(f, "\n{line}"))
+    }
+
     fn write_premise(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.random.is_empty() {
             return Ok(());
@@ -188,6 +195,9 @@ impl Summary {
                 write_list(f, &format!("{} only while", quoted(&self.safety)), &self.bounds)?;
             }
             write_list(f, "the failure detector errs only while", &self.bounds)?;
+            if hosting.assumptions.delays == Delays::EventuallyShort {
+                write_list(f, "timers fire early only while", &self.bounds)?;
+            }
         }
         if has_messages { Ok(()) } else { write!(f, "\n  note: no node ever sends a message") }
     }
@@ -286,10 +296,14 @@ impl fmt::Display for Summary {
         match &self.covered {
             Covered::States(explored) => {
                 self.write_explored(f, explored)?;
+                self.write_assumptions(f)?;
                 self.write_premise(f)?;
                 if self.keeps_view_order { write_kept(f, Order::Views) } else { Ok(()) }
             }
-            Covered::Walks(counts) => self.write_walks(f, counts),
+            Covered::Walks(counts) => {
+                self.write_walks(f, counts)?;
+                self.write_assumptions(f)
+            }
             #[cfg(feature = "stress")]
             Covered::Runs { runs, observed } => {
                 write!(f, "observed for {observed:?} after settling: {runs}")?;

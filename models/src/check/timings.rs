@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use rumormill_core::Bias;
+
 use super::rounds::Rounds;
 use super::simulate::Run;
 use super::topology::MAX_SHUFFLED_NODES;
@@ -11,12 +13,18 @@ use crate::experiments::{CheckedSummary, Measure};
 use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
 use crate::random::count;
 use crate::simulate::Distribution;
+use crate::world::assumptions::Assumptions;
 
 /// How many rounds each simulated run took until a predicate first held. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timings {
     property: &'static str,
     conditions: Rounds,
+    assumptions: Assumptions,
+    /// The name of the predicate whose final share was measured, if any.
+    counted: Option<&'static str>,
+    /// The final shares, by number of nodes and by seed.
+    shares: BTreeMap<u32, BTreeMap<u64, Bias>>,
     /// The rounds, by number of nodes and by seed; `None` if the predicate never held.
     runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
     in_degrees: BTreeMap<u32, Distribution>,
@@ -24,10 +32,18 @@ pub struct Timings {
 }
 
 impl Timings {
-    pub(super) fn new(property: &'static str, conditions: Rounds) -> Self {
+    pub(super) fn new(
+        property: &'static str,
+        conditions: Rounds,
+        assumptions: Assumptions,
+        counted: Option<&'static str>,
+    ) -> Self {
         Self {
             property,
             conditions,
+            assumptions,
+            counted,
+            shares: BTreeMap::new(),
             runs: BTreeMap::new(),
             in_degrees: BTreeMap::new(),
             timers: Durations::default(),
@@ -36,6 +52,9 @@ impl Timings {
 
     pub(super) fn add(&mut self, nodes: u32, seed: u64, run: Run) {
         self.runs.entry(nodes).or_default().insert(seed, run.rounds);
+        if let Some(share) = run.share {
+            self.shares.entry(nodes).or_default().insert(seed, share);
+        }
         run.timers.add_to(&mut self.timers, String::clone);
         if let Some(in_degrees) = run.in_degrees {
             self.in_degrees.entry(nodes).or_default().merge(&in_degrees);
@@ -57,6 +76,15 @@ impl Timings {
         CheckedSummary::of(&values, &Measure::figure("rounds", "rounds", self.property))
     }
 
+    /// The share of the live nodes that satisfied the predicate of
+    /// [`final_share`](super::ClusterCheck::final_share) at the end, over all runs of this size. Returns `None` if the
+    /// size was not simulated, or if the check has no such predicate.
+    #[must_use]
+    pub fn final_share(&self, nodes: u32) -> Option<CheckedSummary> {
+        let values = self.shares.get(&nodes)?.values().map(|share| decimal(*share)).collect();
+        CheckedSummary::of(&values, &Measure::figure("share", "share", self.counted?))
+    }
+
     /// The number of runs of this size in which the predicate never held. Returns `None` if the size
     /// was not simulated.
     #[must_use]
@@ -64,15 +92,18 @@ impl Timings {
         Some(self.runs.get(&nodes)?.values().filter(|it| it.is_none()).count())
     }
 
-    /// A row for each run, with the columns `nodes`, `seed` and `rounds`. The last cell is empty if
-    /// the predicate never held.
+    /// A row for each run, with the columns `nodes`, `seed` and `rounds`. That cell is empty if
+    /// the predicate never held. A check with a [`final_share`](super::ClusterCheck::final_share) adds the
+    /// column `share`.
     #[must_use]
     pub fn csv(&self) -> String {
-        let mut table = String::from("nodes,seed,rounds\n");
+        let heading = if self.counted.is_some() { ",share" } else { "" };
+        let mut table = format!("nodes,seed,rounds{heading}\n");
         for (nodes, runs) in &self.runs {
             for (seed, rounds) in runs {
                 let rounds = rounds.map(|it| it.to_string()).unwrap_or_default();
-                table += &format!("{nodes},{seed},{rounds}\n");
+                let share = self.shares.get(nodes).map(|it| format!(",{}", decimal(it[seed])));
+                table += &format!("{nodes},{seed},{rounds}{}\n", share.unwrap_or_default());
             }
         }
         table
@@ -98,7 +129,7 @@ impl Timings {
             subtitle: format!(
                 "{}; {}",
                 self.conditions.describe_timing(),
-                self.conditions.describe_loss()
+                self.conditions.describe_faults()
             ),
             x: Axis::linear("nodes", "").scaled(Scale::Logarithmic).including(sizes),
             y: Axis::linear("rounds", "").including([0.0]),
@@ -109,10 +140,29 @@ impl Timings {
         }
     }
 
+    fn write_shares(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(name) = self.counted else { return Ok(()) };
+        for &nodes in self.shares.keys() {
+            let Some(CheckedSummary { summary, .. }) = self.final_share(nodes) else { continue };
+            let [mean, least, most] = [summary.mean, summary.least, summary.greatest];
+            write!(f, "  final share of live nodes with `{name}`, among {nodes} nodes: ")?;
+            write!(f, "{least:.4} to {most:.4}, with a mean of {mean:.4}")?;
+            if let Some((low, high)) = summary.interval {
+                write!(f, " (95 % interval: {low:.4} to {high:.4})")?;
+            }
+            writeln!(f)?;
+        }
+        Ok(())
+    }
+
     /// The number of runs of all sizes in which the predicate never held.
     fn unfinished(&self) -> u64 {
         self.runs.keys().filter_map(|it| self.never(*it)).sum::<usize>() as u64
     }
+}
+
+fn decimal(share: Bias) -> f64 {
+    f64::from(share.numerator()) / f64::from(share.denominator())
 }
 
 impl fmt::Display for Timings {
@@ -141,7 +191,8 @@ impl fmt::Display for Timings {
                 "  final in-degrees among {nodes} nodes: {least} to {most}, with a mean of {mean:.2} and a deviation of {deviation:.2}"
             )?;
         }
-        self.conditions.fmt(f)?;
+        self.write_shares(f)?;
+        self.conditions.write_conditions(f, self.assumptions)?;
         let has_topology = !self.in_degrees.is_empty();
         if !has_topology && self.runs.keys().any(|nodes| *nodes > MAX_SHUFFLED_NODES) {
             write!(
@@ -154,7 +205,7 @@ impl fmt::Display for Timings {
             let limit = count(self.conditions.limit, "round");
             write!(
                 f,
-                "\n  note: `never` counts the runs without success in {limit}; the statistics leave them out"
+                "\n  note: `never` counts the runs without success in {limit}; the statistics of the rounds leave them out"
             )?;
         }
         Ok(())

@@ -19,6 +19,7 @@ mod quotient;
 mod report;
 mod runs;
 mod silence;
+mod starvation;
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;

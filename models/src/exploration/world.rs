@@ -25,6 +25,7 @@
 
 mod actions;
 mod application;
+pub(crate) mod assumptions;
 mod builder;
 mod caveats;
 mod cost;

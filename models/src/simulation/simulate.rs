@@ -67,7 +67,7 @@ pub use tally::Tally;
 
 use driver::{Driver, Due};
 pub(crate) use lockstep::Pace;
-pub(crate) use rng::{Source, below, part, seeded, source, unit};
+pub(crate) use rng::{Source, below, part, seeded, some_of, source, unit};
 pub(crate) use ties::Ties;
 #[cfg(feature = "stress")]
 pub(crate) use {event_queue::EventQueue, slab::Slab};
@@ -112,7 +112,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         seed: u64,
         observer: &mut dyn Observer<X>,
     ) -> Result<Self, Refused> {
-        let pace = Pace { round: ENDLESS_ROUND, durations: None, ties: Ties::Kept };
+        let pace =
+            Pace { round: ENDLESS_ROUND, durations: None, ties: Ties::Kept, timers_wait: false };
         Self::paced(setting, pace, seed, observer)
     }
 

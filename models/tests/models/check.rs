@@ -1,15 +1,18 @@
 //! `ClusterCheck`: the hosted world, and the same checks on complete nodes.
 
+mod assumptions;
 mod ben_or;
 mod calls;
 mod commit;
 mod consensus;
 mod convergence;
 mod counters;
+mod crashes;
 mod delta;
 mod durations;
 mod election;
 mod host;
+mod mesh;
 mod orders;
 mod overlays;
 mod pages;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_core::{Protocol, Ticks};
 
+use super::assumptions::Assumptions;
 use super::hosted::Hosting;
 use super::orders::{Order, Orders};
 use super::rules::Rules;
@@ -29,6 +30,7 @@ pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     hosting: Option<Hosting>,
     host: Option<HostAccess<X>>,
     orders: Orders,
+    assumptions: Assumptions,
     round: Option<Ticks>,
 }
 
@@ -42,6 +44,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             hosting: None,
             host: None,
             orders: Orders::default(),
+            assumptions: Assumptions::default(),
             round: None,
         }
     }
@@ -49,6 +52,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// Says that the nodes wrap a user's protocol.
     pub(super) fn wrapping(self, host: HostAccess<X>, orders: Orders) -> Self {
         Self { host: Some(host), orders, ..self }
+    }
+
+    pub(super) fn assuming(self, assumptions: Assumptions) -> Self {
+        Self { assumptions, ..self }
     }
 
     /// Takes the transitions from the rules of hosting. The nodes must be [wrappers](Self::wrapping).
@@ -119,7 +126,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// # Errors
     /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
-        let Self { setting, is_fair, partitions, recover, hosting, host, orders, round } = self;
+        let Self {
+            setting,
+            is_fair,
+            partitions,
+            recover,
+            hosting,
+            host,
+            orders,
+            assumptions,
+            round,
+        } = self;
         let has_deadlines = orders.is_drawn(Order::Timers);
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
@@ -129,6 +146,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             is_durable,
             hosting,
             orders,
+            assumptions,
             ..setting.rules(&mut messages)
         };
         rules.check(setting.symmetric)?;
@@ -146,7 +164,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             recover,
             host,
             application,
-            Clock { scheduler, round, has_deadlines },
+            Clock { scheduler, round, has_deadlines, assumptions },
             asked,
             messages,
         );

@@ -236,7 +236,7 @@ impl Rules {
     ) -> usize {
         state.locals[usize::from(node)] = outcome.local;
         let (before, me) = (state.flights.len(), steps.summary(outcome.local).me);
-        self.flights(me, outcome).for_each(|flight| state.send(flight));
+        self.flights(me, outcome).for_each(|flight| self.send(state, flight));
         let sent = state.flights.len() - before;
         steps.tally.astray += (outcome.sends.len() - sent) as u64;
         sent

@@ -264,7 +264,7 @@ impl Rules {
             }
             Kind::Request(index) => base.issued |= 1 << index,
             Kind::Deliver(MessageHandle(flight)) => {
-                base.remove(flight);
+                self.remove(&mut base, flight);
                 base.let_through(flight);
             }
             Kind::DeliverCopy(MessageHandle(flight)) => {

@@ -15,6 +15,8 @@
 //!   crash. A step has no output until its commit is complete. So a crash during the commit is
 //!   modelled as a crash before the step. If the step handled a request, that request is used up.
 //!
+//! A check can *assume* that links keep their order, and that timers [wait for messages](timeliness).
+//!
 //! In an *overlay*, the protocol changes its own view, as in a `Driver`. The failure detector is then off,
 //! unless it may make mistakes. Any view counts as correct there.
 //!
@@ -43,8 +45,10 @@ mod lockstep;
 mod moves;
 mod network;
 mod node;
+mod races;
 mod random_walk;
 mod safety;
+mod timeliness;
 mod unbounded;
 mod variants;
 
@@ -55,11 +59,12 @@ pub(crate) use convergence::{Convergence, Divergence, Ending, Refutation};
 pub(super) use detector::PeerList;
 pub(crate) use fair_run::{FairRuns, Restless};
 pub(crate) use node::{FirstView, HostedNode, Input, note_contact, take_reads_view};
-pub(crate) use random_walk::WalkCounts;
+pub(crate) use random_walk::{Finding, WalkCounts};
 pub(crate) use safety::{Failure, SafetyProperties, Violation};
 pub(crate) use unbounded::{Undecided, Verdict};
 pub(super) use variants::Variants;
 
+use super::assumptions::Assumptions;
 use super::difference::changed_fields;
 use super::explain::InternedStep;
 use super::orders::{Order, Orders};
@@ -101,6 +106,7 @@ pub(crate) struct Hosting {
     pub(crate) lazy_views: bool,
     /// Whether the protocol keeps its own view.
     pub(crate) is_overlay: bool,
+    pub(crate) assumptions: Assumptions,
 }
 
 /// The nodes of a hosted world before their start, and what the user asks of them.
@@ -115,7 +121,12 @@ pub(crate) struct Cast<'a, X: Protocol<ModelPeer>> {
 impl Hosting {
     /// Whether liveness can be checked from all node states that a network without a bound reaches.
     pub(crate) fn can_survey(&self) -> bool {
-        self.loss && self.in_flight.is_none()
+        self.loss && self.in_flight.is_none() && self.assumptions.allow_any_delay()
+    }
+
+    /// The same settings, with only the assumptions that restrict finite runs.
+    pub(crate) fn for_safety(self) -> Self {
+        Self { assumptions: self.assumptions.for_safety(), ..self }
     }
 
     /// Builds the world. `start` returns the state in which a node starts, given its number and,
@@ -153,7 +164,7 @@ impl Hosting {
             next
         };
         let builder = World::builder(setting).wrapping(HostedNode::access(), orders);
-        builder.hosted(self, Box::new(recover)).build()
+        builder.assuming(self.assumptions).hosted(self, Box::new(recover)).build()
     }
 
     /// A node before its start. It has `view`, unless the nodes have `first_views` of their own.
@@ -241,6 +252,10 @@ impl Hosting {
 impl Engine {
     pub(crate) fn is_hosted(&self) -> bool {
         self.rules.hosting.is_some()
+    }
+
+    pub(crate) fn assumptions(&self) -> Assumptions {
+        self.rules.assumptions
     }
 
     fn hosting(&self) -> &Hosting {

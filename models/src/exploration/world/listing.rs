@@ -86,6 +86,12 @@ impl Engine {
                 }
                 _ => {}
             }
+            notes.extend(hosting.assumptions.lines());
+            if matches!(evidence, Evidence::Counterexample | Evidence::FairCounterexample) {
+                notes.extend(
+                    hosting.races(&self.render_steps(&execution.happened)?, execution.back_to),
+                );
+            }
         }
         Ok(Listing { notes, ..self.listing(&execution)? })
     }
@@ -137,8 +143,8 @@ impl Engine {
         evidence: Evidence,
     ) -> Result<Vec<String>, WorldError> {
         let steps = self.render_steps(&execution.happened)?;
-        // Look for starved timers only in models that are not built by `ClusterCheck`. In its
-        // *hosted* models, timers never wait for messages, and so cannot be starved.
+        // Look for starved timers only in models that are not built by `ClusterCheck`. It gives no
+        // verdict if messages can starve a timer.
         let cycle = execution.back_to.filter(|_| !self.is_hosted());
         let starved = cycle.map_or(Vec::new(), |index| starved_timers(&steps, index));
         // A message that the full network drops normally gets a caveat. Omit it if the model allows

@@ -30,7 +30,7 @@ pub struct Local<X: Protocol<ModelPeer>, S> {
 pub(crate) struct Armed<T> {
     pub(crate) timer: T,
     /// The rounds or ticks that must pass before the timer may fire. With rounds, a timer that was
-    /// armed in one round fires in the next.
+    /// armed in one round fires in the next. With short delays, a round ends when the network is empty.
     pub(crate) earliest: u32,
     /// The rounds or ticks that may pass before the timer must fire.
     pub(crate) latest: u32,

@@ -12,6 +12,7 @@ mod turns;
 use num_traits::{One, Zero};
 
 use super::actions::{Action, Kind};
+use super::assumptions::Delays;
 use super::expand::times;
 use super::orders::Order;
 use super::state::Flight;
@@ -34,8 +35,12 @@ pub(super) struct RoundLimit {
 /// An event that is still due in a round.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Due {
-    Timer { node: u8 },
+    Timer {
+        node: u8,
+    },
     Message(Flight),
+    /// The waves must end before the round goes on.
+    EmptyNetwork,
 }
 
 /// An event that has happened in a round. `outcome` indexes the outcomes of the node's step, and
@@ -104,9 +109,15 @@ impl Rules {
 
     /// Returns the first events of a round, as a stack. The timers are on top, so they fire first.
     /// Below them are the messages in flight, which are removed from `state`.
+    ///
+    /// With short delays, the timers wait for the messages in flight instead.
     pub(super) fn opening(&self, steps: &Steps, state: &mut State) -> Vec<Due> {
+        let timers = (0..self.size()).rev().map(|node| Due::Timer { node });
+        if self.assumptions.delays == Delays::Short {
+            return timers.chain([Due::EmptyNetwork]).collect();
+        }
         let mut due = self.next_wave(steps, state);
-        due.extend((0..self.size()).rev().map(|node| Due::Timer { node }));
+        due.extend(timers);
         due
     }
 
@@ -116,7 +127,10 @@ impl Rules {
         let mut wave = std::mem::take(&mut state.flights);
         wave.sort_by(|one, other| {
             let by_message = || steps.machines.compare(one.message, other.message);
-            one.to.cmp(&other.to).then_with(by_message).then(one.from.cmp(&other.from))
+            (one.to, one.ticks)
+                .cmp(&(other.to, other.ticks))
+                .then_with(by_message)
+                .then(one.from.cmp(&other.from))
         });
         wave.into_iter().rev().map(Due::Message).collect()
     }
@@ -138,10 +152,13 @@ impl Walk<'_> {
         self.stay_within_limit()?;
         match due.split_last() {
             None if state.flights.is_empty() => self.finish(weight, state),
-            None => {
+            Some((Due::EmptyNetwork, rest)) if state.flights.is_empty() => {
+                self.go(weight, state, rest)
+            }
+            None | Some((Due::EmptyNetwork, _)) => {
                 let mut state = state.clone();
-                let due = self.rules.next_wave(self.steps, &mut state);
-                self.go(weight, &state, &due)
+                let wave = self.rules.next_wave(self.steps, &mut state);
+                self.go(weight, &state, &[due, &wave].concat())
             }
             Some((&Due::Timer { node }, rest)) => {
                 let turn = Turn::Timers(state.locals[usize::from(node)]);

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::assumptions::Assumptions;
 use super::engine::Test;
 use super::hosted::Hosting;
 use super::lockstep::RoundLimit;
@@ -31,6 +32,8 @@ pub(super) struct Rules {
     pub(super) round_limit: Option<RoundLimit>,
     /// How the model treats the orders that a real cluster leaves open.
     pub(super) orders: Orders,
+    /// Only hosted worlds and the lockstep scheduler honour these.
+    pub(super) assumptions: Assumptions,
     /// Whether fairness rules out starvation.
     pub(super) is_fair: bool,
     /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module

@@ -7,6 +7,7 @@ use rumormill_core::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorde
 
 use super::Scheduler;
 use super::application::Application;
+use super::assumptions::Assumptions;
 use super::local::{Armed, Deadline, Local};
 use crate::ModelPeer;
 use crate::durations::{rounds_of, tick_in_round};
@@ -27,7 +28,7 @@ pub struct Handled<X: Protocol<ModelPeer>> {
 /// would otherwise never stop.
 const MAX_REQUESTS: usize = 16;
 
-/// How the duration of a timer counts.
+/// How the duration of a timer counts, and what is assumed about messages.
 #[derive(Clone, Copy)]
 pub(super) struct Clock {
     pub(super) scheduler: Scheduler,
@@ -35,6 +36,7 @@ pub(super) struct Clock {
     pub(super) round: Option<Ticks>,
     /// Whether a timer keeps its deadline within its round.
     pub(super) has_deadlines: bool,
+    pub(super) assumptions: Assumptions,
 }
 
 /// One execution of a step: the results of an event and of the requests that followed it.
@@ -104,7 +106,10 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
 /// Computes the earliest and the latest time at which a new timer can fire, in rounds or ticks from
 /// now.
 fn armed<T>(clock: Clock, is_start: bool, timer: T, Ticks(after): Ticks) -> Armed<T> {
+    // A real timer can fire at once if it has jitter or no duration, however short the delays are.
+    let waits_for_messages = clock.assumptions.timers_wait() && !is_start && after > 0;
     let (earliest, latest) = match clock.scheduler {
+        Scheduler::Asynchronous { .. } if waits_for_messages => (1, 1),
         Scheduler::Asynchronous { .. } | Scheduler::Prompt { .. } => (0, 0),
         Scheduler::Rounds | Scheduler::Lockstep => {
             let rounds = clock.round.map_or(1, |length| rounds_of(Ticks(after), length));

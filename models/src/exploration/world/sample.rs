@@ -199,6 +199,7 @@ impl Sampler<'_> {
             while let Some(next) = due.pop() {
                 match next {
                     Due::Timer { node } => self.fire(node)?,
+                    Due::EmptyNetwork => unreachable!("`exact` draws no sample"),
                     Due::Message(flight) => self.deliver(flight, false)?,
                 }
             }

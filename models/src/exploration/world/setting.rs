@@ -8,6 +8,7 @@ use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
 
 use super::application::Application;
+use super::assumptions::Assumptions;
 use super::orders::Orders;
 use super::rules::Rules;
 use super::state::Flight;
@@ -256,6 +257,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             ends_mistakes: None,
             round_limit: None,
             orders: Orders::default(),
+            assumptions: Assumptions::default(),
             partitions: 0,
             scheduler: self.scheduler,
             faults: self.faults,

@@ -45,7 +45,8 @@ pub(crate) struct Flight {
     /// The sender, or [`ANONYMOUS`] if senders are anonymous.
     pub(crate) from: ModelPeer,
     pub(crate) message: u32,
-    /// How many more ticks may pass before the message must arrive; 0 in worlds without ticks.
+    /// How many more ticks may pass before the message must arrive. On an ordered link, how many messages are
+    /// ahead of this one. Otherwise 0.
     pub(crate) ticks: u16,
 }
 
@@ -64,6 +65,15 @@ impl Flight {
     /// The input that the receiver gets when this message arrives.
     pub(super) fn input(self) -> NodeInput {
         NodeInput::Message { from: self.from, message: self.message }
+    }
+
+    pub(super) fn shares_link_with(self, other: Self) -> bool {
+        (self.from, self.to) == (other.from, other.to)
+    }
+
+    /// Whether this message is queued behind the other on an ordered link. The world must have no ticks.
+    pub(super) fn is_behind(self, other: Self) -> bool {
+        self.shares_link_with(other) && self.ticks > other.ticks
     }
 
     pub(crate) fn sender(self) -> Option<ModelPeer> {

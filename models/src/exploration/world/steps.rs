@@ -68,7 +68,7 @@ pub(crate) struct Outcome {
     pub(crate) weight: Weight,
     /// The node's interned local state after the step.
     pub(crate) local: u32,
-    /// The sent messages, as sorted pairs of receiver and interned message.
+    /// The sent messages, as pairs of receiver and interned message, in the order of `Assumptions::sort_sends`.
     pub(crate) sends: Vec<(ModelPeer, u32)>,
 }
 

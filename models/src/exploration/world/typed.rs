@@ -261,7 +261,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         tally.overflow += u64::from(run.overflow);
         tally.undone_changes += u64::from(run.undone_changes);
         let mut sends = mapped(run.sends, |(to, message)| (to, self.messages.number(message)));
-        sends.sort_unstable();
+        self.clock.assumptions.sort_sends(&mut sends);
         let local = self.number(run.local);
         ExplainedOutcome { outcome: Outcome { weight, local, sends }, handled: run.handled }
     }

@@ -141,10 +141,11 @@ impl<X: Protocol<u32>> Driver<X> {
 
     /// Draws the order of the earliest events in the queue, and returns their number.
     fn draw_order_of_ties(&mut self, end: u64) -> usize {
-        let Self { queue, orders, .. } = self;
+        let Self { queue, orders, in_flight, pace, .. } = self;
         let lane_of = |(_, due): &(u64, Due)| match *due {
             Due::Timer { node, .. } => Some(Lane::Timers { node }),
-            Due::Message { .. } | Due::FaultEvent(_) => None,
+            Due::Message { to, key } => pace.ties.lane_of_message(in_flight.read(key).1, to),
+            Due::FaultEvent(_) => None,
         };
         queue.reorder_next(end, |ties| interleave(ties, &lane_of, orders))
     }
@@ -152,11 +153,12 @@ impl<X: Protocol<u32>> Driver<X> {
     /// Removes and returns the messages of the next wave with their senders, sorted by destination.
     /// Messages that are sent from now on belong to the wave after it.
     pub(crate) fn next_wave(&mut self) -> Vec<(u32, (X::Message, u32))> {
-        let Self { wave, in_flight, orders, .. } = self;
+        let Self { wave, in_flight, orders, pace, .. } = self;
+        let lane_of = |it: &Flight| pace.ties.lane_of_message(in_flight.read(it.key).1, it.to);
         let compare = |one, other| in_flight.read(one).cmp(&in_flight.read(other));
-        match self.pace.ties {
+        match pace.ties {
             Ties::Kept => put_in_order(wave, &compare),
-            Ties::Drawn => draw_order(wave, &|_| None, orders),
+            Ties::Drawn { .. } => draw_order(wave, &lane_of, orders),
         }
         wave.drain(..).map(|flight| (flight.to, in_flight.arrive(flight.key))).collect()
     }

@@ -33,6 +33,8 @@ pub(crate) struct Pace<T> {
     /// The durations so far, if they are recorded.
     pub(crate) durations: Option<Durations<T>>,
     pub(crate) ties: Ties,
+    /// Whether the timers of a cycle wait until earlier messages and their replies have arrived.
+    pub(crate) timers_wait: bool,
 }
 
 impl<T: Ord> Pace<T> {
@@ -55,6 +57,9 @@ impl<X: Protocol<u32>> Simulation<X> {
         self.handle_until(self.driver.now, observer);
         self.driver.now += self.period;
         self.driver.begin_cycle();
+        if self.driver.pace.timers_wait {
+            self.all_waves(losses, observer);
+        }
         let earlier = mem::take(&mut self.driver.wave);
         for node in 0..self.group.born() {
             while let Some(timer) = self.due(node) {
@@ -63,7 +68,12 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
         let fired = mem::replace(&mut self.driver.wave, earlier);
         self.wave(losses, observer);
-        self.driver.wave.extend(fired);
+        // The wave stays in the order of sending, which ordered links need.
+        self.driver.wave.splice(..0, fired);
+        self.all_waves(losses, observer);
+    }
+
+    fn all_waves(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {
         while !self.is_quiet() {
             self.wave(losses, observer);
         }

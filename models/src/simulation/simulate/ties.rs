@@ -11,14 +11,23 @@ pub(crate) enum Ties {
     /// In lockstep, timers and messages come in ascending order. Otherwise they come in the order in which they
     /// were scheduled.
     Kept,
-    /// A node's timers fire by deadline, and then in the order of arming. All other orders are random.
-    Drawn,
+    /// A node's timers fire by deadline, and then in the order of arming. Ordered links keep the order of
+    /// sending. All other orders are random.
+    Drawn { ordered_links: bool },
+}
+
+impl Ties {
+    /// The lane of a message, if it has one.
+    pub(super) fn lane_of_message(self, from: u32, to: u32) -> Option<Lane> {
+        (self == Self::Drawn { ordered_links: true }).then_some(Lane::Link { from, to })
+    }
 }
 
 /// A series of events that keep their order among themselves.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
     Timers { node: u32 },
+    Link { from: u32, to: u32 },
 }
 
 /// Shuffles the events, but keeps the order within each lane. All such orders are equally likely.

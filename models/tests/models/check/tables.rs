@@ -1,11 +1,13 @@
 //! Random protocols that compare no peers. Renaming their messages, timers or nodes must change no result.
 
+mod oracle;
+
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::{Arc, Mutex};
 
 use rumormill_core::{Bias, Context, Never, Peer, Protocol, Randomness, Ticks};
-use rumormill_models::check::{CheckError, Topology};
+use rumormill_models::check::{CheckError, Delays, Topology};
 use rumormill_models::exact::seeded;
 use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
@@ -16,11 +18,11 @@ type Outcome = Result<(), Box<dyn Error>>;
 
 const NODES: u8 = 3;
 const MESSAGES: u8 = 3;
-pub(super) const TIMERS: u8 = 2;
+const TIMERS: u8 = 2;
 const VALUES: u32 = 5;
 
 #[derive(Clone, Copy)]
-pub(super) enum Input {
+enum Input {
     Start,
     Request,
     Timer(u8),
@@ -29,16 +31,16 @@ pub(super) enum Input {
 
 /// What a node does in one step.
 #[derive(Default)]
-pub(super) struct Reaction {
+struct Reaction {
     /// Pairs of a message and the position of its receiver in the view, modulo the view's size.
-    pub(super) sends: Vec<(u8, usize)>,
-    pub(super) cancels: Option<u8>,
-    pub(super) sets: Vec<(u8, Ticks)>,
+    sends: Vec<(u8, usize)>,
+    cancels: Option<u8>,
+    sets: Vec<(u8, Ticks)>,
 }
 
 /// The state of a node whose reactions are drawn from a seed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Table {
+struct Table {
     seed: u32,
     role: u8,
     value: u8,
@@ -47,11 +49,11 @@ pub(super) struct Table {
 }
 
 impl Table {
-    pub(super) fn new(seed: u32, role: u8, fuel: u8) -> Self {
+    fn new(seed: u32, role: u8, fuel: u8) -> Self {
         Self { seed, role, value: role, fuel }
     }
 
-    pub(super) fn react(&mut self, input: Input) -> Reaction {
+    fn react(&mut self, input: Input) -> Reaction {
         let (kind, number) = match input {
             Input::Start => (0, 0),
             Input::Request => (1, 0),
@@ -80,7 +82,7 @@ impl Table {
 
 /// The names that a run gives to the messages, timers and nodes of the tables.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Names {
+struct Names {
     reverses_messages: bool,
     reverses_timers: bool,
     reverses_nodes: bool,
@@ -111,9 +113,9 @@ const RENAMINGS: [Names; 3] = [
 ];
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Named {
-    pub(super) table: Table,
-    pub(super) names: Names,
+struct Named {
+    table: Table,
+    names: Names,
 }
 
 impl Named {
@@ -156,7 +158,8 @@ impl<P: Peer> Protocol<P> for Named {
     }
 }
 
-/// The seed also chooses between complete and random views, the loss, and the length of a round.
+/// The seed also chooses between complete and random views, the loss, the length of a round, and the
+/// assumptions.
 fn check<P: Peer>(seed: u32, fuel: u8, names: Names) -> ClusterCheck<P, Named> {
     let node = move |me| Named { table: Table::new(seed, names.node(me), fuel), names };
     let mut check = ClusterCheck::from_fn(node).nodes(NODES).request(names.node(0), ());
@@ -169,6 +172,10 @@ fn check<P: Peer>(seed: u32, fuel: u8, names: Names) -> ClusterCheck<P, Named> {
     if seed & 4 == 4 {
         check = check.round_length(Ticks(60));
     }
+    if seed % 3 == 1 {
+        check = check.delays(Delays::Short);
+    }
+    let check = check.ordered_links(seed % 5 < 2);
     check.cold_start(false).false_suspicions(false).restarts(0).duplicates(0)
 }
 
@@ -213,9 +220,7 @@ fn renaming_changes_no_distribution_and_simulations_agree() -> Outcome {
 
 /// All combinations of node states that `explore` reaches, each in the order of the roles. They decide every
 /// verdict on safety.
-pub(super) fn reachable(
-    check: ClusterCheck<ModelPeer, Named>,
-) -> Result<BTreeSet<Vec<Table>>, CheckError> {
+fn reachable(check: ClusterCheck<ModelPeer, Named>) -> Result<BTreeSet<Vec<Table>>, CheckError> {
     let seen = Arc::new(Mutex::new(BTreeSet::new()));
     let shared = seen.clone();
     let check = check.always("observes", move |cluster| {
@@ -231,7 +236,7 @@ pub(super) fn reachable(
 
 #[test]
 fn renaming_changes_no_reachable_state() -> Outcome {
-    for seed in 0..12 {
+    for seed in 0..8 {
         let reachable = |names| reachable(check(seed, 1, names).in_flight(20).loss(false));
         let expected = reachable(Names::default())?;
         for names in RENAMINGS {

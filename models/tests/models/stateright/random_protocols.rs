@@ -96,6 +96,7 @@ impl Protocol<ModelPeer> for Random {
 enum Links {
     Unordered,
     Duplicating,
+    Ordered,
 }
 
 /// The state and the view of each node.
@@ -136,6 +137,7 @@ impl Case {
         let network = match self.links {
             Links::Unordered => Network::new_unordered_nonduplicating([]),
             Links::Duplicating => Network::new_unordered_duplicating([]),
+            Links::Ordered => Network::new_ordered([]),
         };
         let reached = Reached::default();
         let model = ActorModel::new(reached.clone(), ())
@@ -173,6 +175,7 @@ impl Case {
             .cold_start(false)
             .restarts(0)
             .loss(self.loss)
+            .ordered_links(self.links == Links::Ordered)
             .duplicates(duplicates)
             .in_flight(in_flight)
             .always("observes", move |cluster| {
@@ -212,6 +215,9 @@ fn compare_with_and_without_loss(seeds: Range<u32>, nodes: u8) {
     let [unordered, lossy_unordered] = totals(Links::Unordered);
     // Without an order, a node cannot tell a lost message from a late one.
     assert_eq!(unordered, lossy_unordered);
+    // On an ordered link, only a loss lets a message pass another.
+    let [ordered, lossy_ordered] = totals(Links::Ordered);
+    assert!(ordered < lossy_ordered && lossy_ordered <= unordered);
 }
 
 fn compare_with_duplicates(seeds: Range<u32>) {

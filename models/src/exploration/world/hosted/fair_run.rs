@@ -6,8 +6,10 @@
 use hashbrown::HashSet;
 use rumormill_core::Randomness;
 
-use super::moves::{Label, Moves};
+use super::moves::{Label, Moves, RELEASE};
+use super::timeliness::MAX_DELIVERIES;
 use crate::exact::seeded;
+use crate::world::state::Flight;
 use crate::world::steps::Steps;
 use crate::world::{Engine, Growth, Kind, MessageHandle, State, WorldError};
 
@@ -81,13 +83,30 @@ impl Run<'_> {
         while self.take(is_pending)? {}
         for (owner, local) in (0..).zip(self.state.locals.clone()) {
             for armed in self.steps.summary(local).timers.clone() {
+                self.release_timers()?;
                 self.take(|it| {
                     matches!(it.kind, Kind::Timer { node, timer, .. } if (node, timer) == (owner, armed.timer))
                 })?;
             }
         }
-        for flight in self.state.flights.clone() {
-            self.take(|it| it.kind == Kind::Deliver(MessageHandle(flight)))?;
+        let mut flights = self.state.flights.clone();
+        // On an ordered link, each message has moved up to the front when its turn comes.
+        flights.sort_by_key(|flight| flight.ticks);
+        for flight in flights {
+            self.take(|it| it.kind == Kind::Deliver(MessageHandle(Flight { ticks: 0, ..flight })))?;
+        }
+        self.release_timers()
+    }
+
+    /// Empties the network, if timers wait for that.
+    fn release_timers(&mut self) -> Result<(), WorldError> {
+        if !self.engine.assumptions().timers_wait() {
+            return Ok(());
+        }
+        for _ in 0..MAX_DELIVERIES {
+            if !self.take(|it| matches!(it.kind, Kind::Deliver(_) | RELEASE))? {
+                break;
+            }
         }
         Ok(())
     }

@@ -36,7 +36,7 @@ impl Hosting {
             setting.faults.loss = Fault::Chance(loss);
         }
         let builder = World::builder(setting).wrapping(HostedNode::access(), orders);
-        let world = builder.round_length(round).build()?;
+        let world = builder.assuming(self.assumptions).round_length(round).build()?;
         let mut engine = world.engine().fork();
         engine.rules.round_limit = Some(RoundLimit { events: MAX_EVENTS, paths: max_paths });
         Ok(world.with_engine(engine))

@@ -10,7 +10,9 @@ use rumormill_core::Change;
 use super::Hosting;
 use super::detector::Membership;
 use super::environment::Environment;
+use super::timeliness::has_waiting_timer;
 use super::variants::Variant;
+use crate::world::assumptions::Delays;
 use crate::world::expand::distinct;
 use crate::world::explain::{Acted, InternedStep, ResolvedAction};
 use crate::world::state::Flight;
@@ -26,10 +28,14 @@ use crate::{ModelPeer, Weight};
 /// to fairness.
 const CHANGE: Kind = Kind::Forge(0);
 
+/// The action by which an empty network releases the timers that have waited for it.
+pub(super) const RELEASE: Kind = Kind::NextRound;
+
 /// An enabled action.
 struct Move {
     kind: Kind,
-    /// Whether the step uses a wrong view. Liveness assumes that such steps eventually cease.
+    /// Whether the step uses a wrong view, or fires a timer early. Liveness assumes that such steps eventually
+    /// cease.
     is_mistake: bool,
     result: Consequence,
 }
@@ -61,7 +67,7 @@ enum Consequence {
         input: NodeInput,
         variant: Variant,
     },
-    /// The state after a fault.
+    /// The state after an action in which no node takes a step.
     State(State),
 }
 
@@ -157,7 +163,10 @@ impl Hosting {
                 happened.extend(moves.explain(steps, it, goal)?);
             }
         }
-        Ok(Some(happened).filter(|it| !it.is_empty()))
+        let is_found = !happened.is_empty();
+        // The release of the timers is no event that a reader would recognise.
+        happened.retain(|it| !matches!(it, InternedStep::NextRound));
+        Ok(is_found.then_some(happened))
     }
 }
 
@@ -176,6 +185,16 @@ impl<'a> Moves<'a> {
             steps.tally.crowded_out += 1;
             distinct(&state.flights).for_each(|flight| moves.lose(Kind::CrowdOut, flight));
             return Ok(moves);
+        }
+        if rules.assumptions.timers_wait()
+            && !membership.is_busy(state)
+            && has_waiting_timer(steps, state)
+        {
+            moves.without_step(RELEASE, rules.next_round(steps, state)?);
+            // Forcing the release saves states. But the runs of the unbounded search do not take it.
+            if !rules.assumptions.allow_any_delay() {
+                return Ok(moves);
+            }
         }
         let after = state.locals.iter().map(|&local| steps.summary(local).answered).sum();
         for index in hosting.open_requests(rules, steps, state) {
@@ -199,7 +218,7 @@ impl<'a> Moves<'a> {
         Ok(moves)
     }
 
-    /// Removes the steps with a wrong view, and the wrong changes of a view.
+    /// Removes the steps with a wrong view, the wrong changes of a view, and the early timers.
     pub(super) fn drop_mistakes(&mut self) {
         let is_wrong = |(_, change)| self.environment.is_mistake(change);
         self.list.retain(|it| !it.is_mistake && !it.label().view_change.is_some_and(is_wrong));
@@ -230,9 +249,7 @@ impl<'a> Moves<'a> {
                         let mut after =
                             self.environment.rules.before_step(steps, self.state, *kind)?;
                         after.locals[usize::from(*node)] = outcome.local;
-                        self.environment
-                            .sent(self.me(*node), outcome)
-                            .for_each(|it| after.send(it));
+                        self.send(&mut after, *node, outcome);
                         states.push(after);
                     }
                 }
@@ -251,8 +268,15 @@ impl<'a> Moves<'a> {
 
     fn timers(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
         for place in 0..steps.summary(self.local(node)).timers.len() as u8 {
-            let timer = steps.summary(self.local(node)).timers[usize::from(place)].timer;
-            self.step(steps, Kind::Timer { node, place, timer }, node, NodeInput::Timer(place))?;
+            let armed = steps.summary(self.local(node)).timers[usize::from(place)];
+            let is_early = !armed.is_due() && self.environment.membership.is_busy(self.state);
+            if is_early && self.environment.rules.assumptions.delays == Delays::Short {
+                continue;
+            }
+            let first = self.list.len();
+            let kind = Kind::Timer { node, place, timer: armed.timer };
+            self.step(steps, kind, node, NodeInput::Timer(place))?;
+            self.list[first..].iter_mut().for_each(|it| it.is_mistake |= is_early);
         }
         Ok(())
     }
@@ -276,26 +300,28 @@ impl<'a> Moves<'a> {
             after.locals[usize::from(node)] =
                 steps.outcomes(environment.rules, local, NodeInput::Restart(next))?[0].local;
             for issued in environment.issued_after_crash(steps, local, self.state.issued) {
-                self.fault(Kind::Crash { node }, State { issued, ..after.clone() });
+                self.without_step(Kind::Crash { node }, State { issued, ..after.clone() });
             }
         }
         Ok(())
     }
 
     fn deliveries(&mut self, steps: &mut Steps, flight: Flight) -> Result<(), WorldError> {
-        if self.environment.membership.running.contains(&flight.to) {
-            let (node, handle) =
-                (self.environment.membership.node_of(flight.to), MessageHandle(flight));
+        let Environment { hosting, membership, .. } = self.environment;
+        let is_first_on_link = flight.ticks == 0;
+        if is_first_on_link && membership.running.contains(&flight.to) {
+            let (node, handle) = (membership.node_of(flight.to), MessageHandle(flight));
             self.step(steps, Kind::Deliver(handle), node, flight.input())?;
             if self.state.left.duplications > 0 {
                 self.step(steps, Kind::DeliverCopy(handle), node, flight.input())?;
             }
         }
-        // A crashed sender's message can be lost even if the network loses nothing. The sender may
-        // have crashed just before the message got out.
-        if self.environment.hosting.loss
-            || !self.environment.membership.running.contains(&flight.from)
-        {
+        // An ordered link loses a message only when it could arrive instead, so that fairness can protect it.
+        let can_be_lost = hosting.loss && is_first_on_link;
+        // A crashed sender's last messages can be missing even if the network loses nothing. The sender may
+        // have crashed just before they got out.
+        let is_last_on_link = || self.state.flights.iter().all(|other| !other.is_behind(flight));
+        if can_be_lost || !membership.running.contains(&flight.from) && is_last_on_link() {
             self.lose(Kind::Lose, flight);
         }
         Ok(())
@@ -303,11 +329,11 @@ impl<'a> Moves<'a> {
 
     fn lose(&mut self, kind: fn(MessageHandle) -> Kind, flight: Flight) {
         let mut after = self.state.clone();
-        after.remove(flight);
-        self.fault(kind(MessageHandle(flight)), after);
+        self.environment.rules.remove(&mut after, flight);
+        self.without_step(kind(MessageHandle(flight)), after);
     }
 
-    fn fault(&mut self, kind: Kind, after: State) {
+    fn without_step(&mut self, kind: Kind, after: State) {
         self.list.push(Move { kind, is_mistake: false, result: Consequence::State(after) });
     }
 
@@ -330,8 +356,20 @@ impl<'a> Moves<'a> {
         Ok(())
     }
 
+    fn send(&self, state: &mut State, node: u8, outcome: &Outcome) {
+        for flight in self.environment.sent(self.me(node), outcome) {
+            self.environment.rules.send(state, flight);
+        }
+    }
+
     /// Appends the encoded state after a step.
     fn encode(&self, base: &State, node: u8, outcome: &Outcome, bytes: &mut Vec<u8>) {
+        if self.environment.rules.assumptions.ordered_links {
+            let mut after = base.clone();
+            after.locals[usize::from(node)] = outcome.local;
+            self.send(&mut after, node, outcome);
+            return after.encode(bytes);
+        }
         let sent = self.environment.sent(self.me(node), outcome);
         base.encode_after((node, outcome.local), None, sent, bytes);
     }

@@ -24,7 +24,10 @@ impl Engine {
     /// misses runs, but each of its counterexamples is also a counterexample without a bound.
     pub(crate) fn stopping_above(&self, in_flight: usize) -> Self {
         let mut fork = self.fork();
-        fork.stop = Some(Arc::new(move |_, state| state.flights.len() > in_flight));
+        let stop = self.stop.clone();
+        fork.stop = Some(Arc::new(move |machines, state| {
+            state.flights.len() > in_flight || stop.as_ref().is_some_and(|it| it(machines, state))
+        }));
         fork
     }
 
@@ -37,7 +40,7 @@ impl Engine {
     }
 
     /// Turns a finite run of this bounded engine into a run without a bound. Each message that the
-    /// full network has dropped stays in flight instead.
+    /// full network has dropped stays in flight instead, which only a model without assumptions always allows.
     pub(crate) fn without_drops(&self, run: &[&[u8]]) -> Vec<Vec<u8>> {
         let mut delayed = Vec::new();
         let mut states = vec![run[0].to_vec()];

@@ -58,6 +58,13 @@ enum Class {
 /// A step of a walk: an action, and a random number that selects one of its successor states.
 type Step = (Label, u32);
 
+/// Why a walk has failed.
+pub(crate) enum Finding {
+    Violation(Violation),
+    /// After these encoded states, messages keep a timer waiting for ever.
+    Starvation(Vec<Vec<u8>>),
+}
+
 impl Engine {
     /// Runs one random walk from this seed. Its steps do not depend on earlier walks.
     pub(crate) fn random_walk(
@@ -65,7 +72,7 @@ impl Engine {
         seed: u64,
         properties: &mut SafetyProperties,
         counts: &mut WalkCounts,
-    ) -> Result<Option<Violation>, WorldError> {
+    ) -> Result<Option<Finding>, WorldError> {
         let mut random = seeded(seed);
         let steps = &mut *self.steps();
         let initial = self.decoded(&self.rules.begin(steps, &mut random)?);
@@ -88,27 +95,50 @@ impl Walker<'_> {
         &mut self,
         mut chooser: Chooser<'_>,
         counts: &mut WalkCounts,
-    ) -> Result<Option<Violation>, WorldError> {
+    ) -> Result<Option<Finding>, WorldError> {
         let (hosting, rules) = (self.engine.hosting(), &self.engine.rules);
         let (mut run, mut taken) = (vec![self.initial.clone()], Vec::new());
         for remaining in (0..=BASE_STEPS + STEPS_PER_REQUEST * rules.requests.len()).rev() {
             let state = &run[taken.len()];
             match self.properties.check(self.steps, state) {
                 Ok(witnessed) => self.properties.unwitnessed &= !witnessed,
-                Err(failure) => return self.shrink(taken, run, failure).map(Some),
+                Err(failure) => {
+                    return Ok(Some(Finding::Violation(self.shrink(taken, run, failure)?)));
+                }
             }
             let moves = Moves::of(hosting, rules, self.steps, state)?;
-            let Some((step, class)) = chooser.choose(self.steps, &moves).filter(|_| remaining > 0)
-            else {
-                break;
-            };
-            if let Some(next) = self.take(&moves, step)? {
+            let chosen = chooser.choose(self.steps, &moves).filter(|_| remaining > 0);
+            let next = chosen.map(|(step, _)| self.take(&moves, step)).transpose()?.flatten();
+            // Anything but a delivery could end an endless exchange before it is noticed.
+            let goes_on = next.is_some() && matches!(chosen, Some((_, Class::Delivery)));
+            if !goes_on && self.starves_timer(state)? {
+                return Ok(Some(Finding::Starvation(self.until_starvation(&run)?)));
+            }
+            let Some((step, class)) = chosen else { break };
+            if let Some(next) = next {
                 counts.add(step.0.kind, class);
                 taken.push(step);
                 run.push(next);
             }
         }
         Ok(None)
+    }
+
+    fn starves_timer(&mut self, state: &State) -> Result<bool, WorldError> {
+        Ok(self.engine.assumptions().timers_wait()
+            && self.engine.starves_timer(self.steps, state.clone())?)
+    }
+
+    /// The encoded states of a run, up to the first in which a timer starves.
+    fn until_starvation(&mut self, run: &[State]) -> Result<Vec<Vec<u8>>, WorldError> {
+        let mut states = Vec::new();
+        for state in run {
+            states.push(state.encoded());
+            if self.starves_timer(state)? {
+                break;
+            }
+        }
+        Ok(states)
     }
 
     /// The state after a step. Returns `None` if the step is not enabled, or if a node's new state

@@ -101,9 +101,9 @@ struct Progress {
 }
 
 impl Progress {
-    fn after(&self, outcome: &Outcome) -> Self {
+    fn after(&self, outcome: &Outcome, rules: &Rules) -> Self {
         let mut sends = [&self.sends[..], &outcome.sends].concat();
-        sends.sort_unstable();
+        rules.assumptions.sort_sends(&mut sends);
         Self { local: outcome.local, inbox: self.inbox.clone(), sends }
     }
 }
@@ -164,9 +164,15 @@ fn the_first(_: &[Flight]) -> Vec<(usize, Weight)> {
     vec![(0, Weight::ONE)]
 }
 
+/// Each message is drawn with the same probability. On an ordered link, the first message arrives in its place.
 fn any(inbox: &[Flight]) -> Vec<(usize, Weight)> {
-    let chance = Weight::new(1, inbox.len() as u128);
-    (0..inbox.len()).map(|index| (index, chance)).collect()
+    let is_first = |flight: &Flight| inbox.iter().all(|other| !flight.is_behind(*other));
+    let chance = |flight: &Flight| {
+        let followers = inbox.iter().filter(|other| other.is_behind(*flight)).count();
+        Weight::new(1 + followers as u128, inbox.len() as u128)
+    };
+    let firsts = inbox.iter().enumerate().filter(|(_, flight)| is_first(flight));
+    firsts.map(|(index, flight)| (index, chance(flight))).collect()
 }
 
 struct Runner<'a> {
@@ -195,7 +201,7 @@ impl Runner<'_> {
                         let sent = outcome.sends.len();
                         let event = RoundEvent::Delivered { flight, outcome: number, sent };
                         let longer = path.then(times(arrives, outcome.weight)?, event)?;
-                        paths.add(rest.after(outcome), longer)?;
+                        paths.add(rest.after(outcome, self.rules), longer)?;
                     }
                     if !loss.is_zero() {
                         paths.add(
@@ -255,7 +261,10 @@ impl Runner<'_> {
                 for (number, outcome) in outcomes.iter().enumerate() {
                     let sent = outcome.sends.len();
                     let event = RoundEvent::Timer { node, index, outcome: number, sent };
-                    paths.add(progress.after(outcome), path.then(outcome.weight, event)?)?;
+                    paths.add(
+                        progress.after(outcome, self.rules),
+                        path.then(outcome.weight, event)?,
+                    )?;
                 }
             }
         }

@@ -1,0 +1,87 @@
+//! What a check may assume about the network: short delays, and links that keep the order.
+
+use rumormill_core::{Peer, Protocol};
+
+use super::model::{HostedWorld, trace_title};
+use super::{CheckError, ClusterCheck, Counterexample, Delays};
+use crate::ModelPeer;
+use crate::explore::{Exploration, ExploreError, Report};
+use crate::world::{Evidence, ExecutionError};
+
+/// The name under which the starvation of a timer is reported.
+const TIMERS_FIRE: &str = "no timer waits for ever";
+
+impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
+    /// Whether messages arrive before timers fire. By default, a timer can fire at any time, so a protocol that
+    /// suspects late peers never settles. Prefer [`Delays::EventuallyShort`], which still finds the bugs that
+    /// follow a wrong timeout.
+    ///
+    /// A lost message still causes a timeout, so most checks also need [`loss(false)`](Self::loss). Timers fire in
+    /// any order among themselves. A timer that is set in `on_start`, or for 0 ticks, waits for no message, since
+    /// a real one can fire at once.
+    ///
+    /// If messages can answer each other for ever while a timer waits, the error is [`CheckError::Unsettled`].
+    /// `stress` and [`unsynchronised`](Self::unsynchronised) clocks use real durations, so they refuse
+    /// [`Delays::Short`].
+    #[doc(alias("timeout", "timely", "synchrony"))]
+    pub fn delays(mut self, delays: Delays) -> Self {
+        self.hosting.assumptions.delays = delays;
+        self
+    }
+
+    /// Whether the messages from one process to another arrive in the order of sending, as on one TCP connection;
+    /// `false` by default. Messages can still be lost, and a duplicate arrives directly after its original.
+    ///
+    /// **Our node does not provide this order**, and neither does a `Driver`. A node usually keeps it, but can
+    /// deliver old messages after a peer has been unreachable for 30 s. So `stress` refuses this setting. To get
+    /// the order, number your messages, and ignore a message unless its number is the highest from that peer.
+    #[doc(alias("fifo", "tcp"))]
+    pub fn ordered_links(mut self, in_order: bool) -> Self {
+        self.hosting.assumptions.ordered_links = in_order;
+        self
+    }
+
+    /// Fails if the check assumes that delays are always short.
+    pub(super) fn refuse_short_delays(&self, reason: &'static str) -> Result<(), CheckError> {
+        match self.hosting.assumptions.delays {
+            Delays::Short => {
+                Err(CheckError::Unsupported { setting: "delays(Delays::Short)", reason })
+            }
+            Delays::Unlimited | Delays::EventuallyShort => Ok(()),
+        }
+    }
+}
+
+impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// Fails if messages can keep a timer waiting for ever, since no verdict would cover what that timer does.
+    pub(super) fn require_no_starvation(
+        world: &HostedWorld<X>,
+        explored: &Exploration,
+    ) -> Result<(), CheckError> {
+        match explored.starvation().map_err(ExploreError::from)? {
+            Some(run) => Err(Self::starvation(world, &explored.classes(&run))?),
+            None => Ok(()),
+        }
+    }
+
+    /// The error for a run through these encoded states, after which a timer starves.
+    pub(super) fn starvation(
+        world: &HostedWorld<X>,
+        states: &[impl AsRef<[u8]>],
+    ) -> Result<CheckError, ExecutionError> {
+        let states = Vec::from_iter(states.iter().map(AsRef::as_ref));
+        let mut listing = world.engine().listing_through(&states, None, Evidence::Witness)?;
+        listing
+            .lines
+            .push("  … and so on: the messages can keep the network busy from here".into());
+        listing
+            .notes
+            .push("  help: let the exchange of messages end, or check without `delays`".into());
+        let title = "no verdict, because messages can keep a timer waiting for ever".into();
+        let report = Report::of_violation(title, listing);
+        let rendered = world.engine().render(&states, None, &trace_title(TIMERS_FIRE))?;
+        Ok(CheckError::Unsettled(
+            Counterexample::new(TIMERS_FIRE, report, world.size(), rendered).into(),
+        ))
+    }
+}

@@ -1,0 +1,74 @@
+//! Crashes in [`ClusterCheck::simulate`], and the share of the live nodes that a run reaches.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use rumormill_core::{Bias, Peer, Protocol};
+
+use super::{CheckError, ClusterCheck, NodePredicate, within};
+use crate::simulate::{part, seeded, some_of};
+
+/// An arbitrary constant that makes the victims independent of a simulation's other draws.
+const STREAM: u64 = 0x6372_6173 << 32;
+
+/// The simultaneous crash of a share of the nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Crashes {
+    share: Bias,
+    pub(super) round: u32,
+}
+
+impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
+    /// For `simulate`: crashes a share of the nodes when this round begins. Round 0 is before the requests. The
+    /// victims are drawn from the nodes that get no request, and their number is rounded down.
+    ///
+    /// Crashed nodes stay in the others' views. The predicate sees only the live nodes, and is evaluated from
+    /// that round on. `exact` refuses this setting. The other tools have [`restarts`](Self::restarts) instead.
+    #[doc(alias("failures", "reliability"))]
+    pub fn crashes(mut self, share: Bias, round: u32) -> Self {
+        self.rounds.crashes = Some(Crashes { share, round });
+        self
+    }
+
+    /// For `simulate`: also [reports](super::Timings::final_share) the share of the live nodes that satisfy this
+    /// predicate at the end of a run, whether or not the run has reached its goal. A later call replaces the
+    /// predicate.
+    #[doc(alias("reach", "coverage"))]
+    pub fn final_share(
+        mut self,
+        name: &'static str,
+        holds: impl Fn(&X) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.counted = Some(NodePredicate { name, holds: Arc::new(holds) });
+        self
+    }
+
+    /// Fails if the crashes come too late, or would leave no node or hit one with a request.
+    pub(super) fn validate_crashes(&self, nodes: u32) -> Result<(), CheckError> {
+        let Some(Crashes { share, round }) = self.rounds.crashes else { return Ok(()) };
+        within("the round of the `crashes`", round as usize, 0..=self.rounds.limit as usize)?;
+        let most = nodes as usize - self.spared().len().max(1);
+        within("the number of nodes that `crashes` stops", part(share, nodes) as usize, 0..=most)
+    }
+
+    /// The nodes that crash when this round begins.
+    pub(super) fn victims(&self, round: u32, nodes: u32, seed: u64) -> Vec<u32> {
+        let Some(crashes) = self.rounds.crashes.filter(|it| it.round == round) else {
+            return Vec::new();
+        };
+        let spared = self.spared();
+        let candidates = (0..nodes).filter(|node| !spared.contains(node)).collect();
+        some_of(candidates, part(crashes.share, nodes), &mut seeded(seed ^ STREAM))
+    }
+
+    fn spared(&self) -> BTreeSet<u32> {
+        self.requests.iter().map(|(node, _)| u32::from(*node)).collect()
+    }
+}
+
+impl fmt::Display for Crashes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a crash of {:?} of the nodes in round {}", self.share, self.round)
+    }
+}
