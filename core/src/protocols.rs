@@ -13,6 +13,19 @@
 //! | key rotation | [`key_rotation`] |
 //! | classic gossip, which the node does not run | [`renyi_erdos`], [`periodic_gossip`] |
 //!
+//! The node also runs these private protocols. Their modules are in the same folder of the source.
+//!
+//! | purpose | modules |
+//! |---|---|
+//! | joining and leaving | `lifecycle`, `departure` |
+//! | detecting many failures at once | `roll_call` |
+//! | expiry and replacement of failed members | `ages`, `replacement` |
+//! | whether a replica of the map is current | `currency` |
+//! | relay trees, and batches of many senders' updates | `fanout`, `collecting` |
+//! | moving shards | `handover` |
+//! | which members host which protocols | `negotiation` |
+//! | reliable delivery to one peer | `path` |
+//!
 //! Each module begins with its pseudo-code, and says where it departs from its source. Numbered
 //! algorithms are those of *the paper*: "The Art of Programming Gossip-based Systems" (Eugster,
 //! Felber and Le Fessant, 2007).
