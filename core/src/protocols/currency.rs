@@ -33,6 +33,7 @@ mod interface;
 mod outage;
 mod survey;
 pub mod synchronization;
+mod writers;
 
 use crate::protocols::currency::debts::Debts;
 pub use crate::protocols::currency::interface::{
@@ -42,6 +43,7 @@ pub use crate::protocols::currency::interface::{
 use crate::protocols::currency::outage::Outage;
 use crate::protocols::currency::survey::Survey;
 pub use crate::protocols::currency::synchronization::Synchronization;
+use crate::protocols::currency::writers::Writers;
 
 /// What a node knows about the currency of its replica.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -58,6 +60,7 @@ pub struct Currency<P: Peer> {
     outage: Option<Outage<P>>,
     /// The members that run a release without the map. The set is current only during an outage.
     without_map: BTreeSet<P>,
+    writers: Writers,
     survey: Option<Survey<P>>,
 }
 
@@ -88,6 +91,7 @@ impl<P: Peer> Currency<P> {
             debts: Debts::default(),
             outage: None,
             without_map: BTreeSet::new(),
+            writers: Writers::default(),
             survey: None,
         }
     }
@@ -258,10 +262,14 @@ impl<P: Peer> Protocol<P> for Currency<P> {
             Request::CutOff { is_certain, side } => self.on_cut_off(context, is_certain, side),
             Request::Reconnected { awaits_members } => self.on_reconnected(context, awaits_members),
             Request::WithoutMap(members) => self.without_map = members,
-            Request::Leave { members, writers, follows_busy_writer } => {
-                self.begin_survey(context, members, writers, follows_busy_writer)
+            Request::Arrived(id) => self.writers.on_arrived(id, self.settings.recent_writers),
+            Request::Busy(id) => self.writers.on_busy(id),
+            Request::Leave { members, is_busy, follows_busy_writer } => {
+                self.begin_survey(context, members, is_busy, follows_busy_writer)
             }
-            Request::Member { id, is_surveyed } => self.update_survey(id, is_surveyed),
+            Request::Member { id, is_surveyed, has_failed } => {
+                self.update_survey(id, is_surveyed, has_failed)
+            }
             Request::Fetched => self.survey.iter_mut().for_each(Survey::on_fetched),
             Request::Close => {
                 self.survey = None;

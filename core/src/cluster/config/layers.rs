@@ -312,6 +312,8 @@ impl Config {
             retry: ticks(retry),
             reviews: 10,
             surveys: 8,
+            // A guess. Each writer adds a datagram to each survey of a member.
+            recent_writers: 4,
             // A value of the maximum size takes two minutes at 70 kbit/s.
             stalled_surveys: (Duration::from_secs(120).as_nanos() / retry.as_nanos()) as u32 + 1,
         }

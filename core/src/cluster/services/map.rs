@@ -364,7 +364,7 @@ impl MapService {
     }
 
     fn on_period(&mut self, cx: &mut Cx<'_>) {
-        self.leaving.writers.on_period();
+        self.currency.arrivals.on_period();
         self.protocol.outlet.shedding.on_period(cx, &self.pacing);
         self.currency.report_lacks(cx, &self.protocol.machine);
         self.follow_currency(cx);
@@ -414,7 +414,7 @@ impl MapService {
                         let before = old.as_ref().map_or(0, Entry::stamp);
                         let before = before.max(self.machine().replica().floor());
                         self.clocks.on_entry(cx, from, entry, before);
-                        self.leaving.writers.on_entry(cx.view, entry);
+                        self.currency.arrivals.on_entry(cx.view, entry);
                         self.record_age(cx, entry);
                     } else if let Some(own) = &new {
                         self.polling.on_write(cx.view, own.size());
@@ -474,7 +474,6 @@ impl MapService {
         self.confirmations.on_member(cx.view, id);
         self.routing.invalidate();
         self.polling.on_member(cx.view, id, self.writes());
-        self.leaving.on_member(cx.view, &self.currency, id);
         self.currency.on_member(cx, id);
         let mut has_hidden = false;
         for (key, is_live) in self.owners.update(cx.view, id) {

@@ -30,6 +30,8 @@ pub struct Settings {
     pub surveys: u8,
     /// A leaving node gives up after this many surveys during which no member has fetched from it.
     pub stalled_surveys: u32,
+    /// The number of the latest writers that a leaving node asks about.
+    pub recent_writers: u8,
 }
 
 /// Whether a replica is current. The gravest reason against that comes first.
@@ -197,12 +199,16 @@ pub enum Request<P: Peer> {
     },
     /// These members have no replica, so they cannot end an outage.
     WithoutMap(BTreeSet<P>),
+    /// An entry of this writer has arrived.
+    Arrived(u128),
+    /// So many entries of this writer have arrived of late that it may leave a replica behind.
+    Busy(u128),
     /// The node begins to leave, and looks for another complete replica.
     Leave {
         /// The members to survey.
         members: Vec<P>,
-        /// The writers whose writes a replica may lack without knowing it. This node may be one of them.
-        writers: Vec<u128>,
+        /// Whether this node's own writes may have left a replica behind.
+        is_busy: bool,
         /// Whether any writer has been busy of late.
         follows_busy_writer: bool,
     },
@@ -212,6 +218,8 @@ pub enum Request<P: Peer> {
         id: P,
         /// Whether the member is live, and answers surveys.
         is_surveyed: bool,
+        /// Whether the member has been declared failed.
+        has_failed: bool,
     },
     /// A member has fetched from this node while it leaves.
     Fetched,

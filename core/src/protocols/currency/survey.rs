@@ -2,11 +2,13 @@
 //!
 //! ```text
 //! when a node with a synchronised replica begins to leave
-//!   needed ← its count of the writes of each busy writer, and of the latest writer
+//!   needed ← its count of the writes of each busy writer, of the latest writers, and of the first one
 //!   survey the members, again and again: ask for their status and for these counts
 //! the node may leave once
 //!   a member that is not leaving is complete, and has the needed counts, or
 //!   no member is catching up
+//! if the node leaves without such a complete member
+//!   report the members that are catching up, and those that have failed while catching up
 //! ```
 //!
 //! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
@@ -37,6 +39,8 @@ pub(super) struct Survey<P: Peer> {
     needed: BTreeMap<u128, u64>,
     /// The pairs of a member and a writer, such that the member has the needed writes.
     covered: BTreeSet<(P, u128)>,
+    /// The members that were declared failed while they were catching up.
+    failed: BTreeSet<P>,
     follows_busy_writer: bool,
     /// The position in `replicas` of the next member to ask.
     next: usize,
@@ -84,11 +88,6 @@ impl<P: Peer> Currency<P> {
         self.survey.is_some()
     }
 
-    /// Whether this leaving node has found another complete replica.
-    pub(crate) fn has_successor(&self) -> bool {
-        self.survey.as_ref().is_some_and(|it| it.successor().is_some())
-    }
-
     /// Whether the node can leave without taking the last complete replica with it.
     #[must_use]
     pub fn may_leave(&self) -> bool {
@@ -107,6 +106,13 @@ impl<P: Peer> Currency<P> {
         unsettled.flat_map(Survey::catching_up).collect()
     }
 
+    /// The members that would have no complete replica to copy if the node left now.
+    #[must_use]
+    pub fn left_behind(&self) -> Vec<P> {
+        let unsettled = self.survey.iter().filter(|it| it.successor().is_none());
+        unsettled.flat_map(|it| it.catching_up().chain(it.failed.iter().copied())).collect()
+    }
+
     /// Whether no member has fetched from this leaving node for so long that it should give up.
     #[must_use]
     pub fn is_stalled(&self) -> bool {
@@ -117,18 +123,21 @@ impl<P: Peer> Currency<P> {
         &mut self,
         context: &mut Cx<'_, P>,
         members: Vec<P>,
-        writers: Vec<u128>,
+        is_busy: bool,
         follows_busy_writer: bool,
     ) {
         // A lagging replica stays, too, since replicas can lag behind different writers.
         if !self.is_synchronized || self.replica.is_full {
             return;
         }
-        let needed = writers.into_iter().map(|it| (it, self.replica.count(Counter::Writer(it))));
+        let writers = self.surveyed_writers().into_iter().chain(is_busy.then_some(self.writer));
+        let needed = writers.map(|it| (it, self.replica.count(Counter::Writer(it))));
+        let needed = needed.collect();
         self.survey = Some(Survey {
             replicas: members.into_iter().map(|id| (id, None)).collect(),
-            needed: needed.collect(),
+            needed,
             covered: BTreeSet::new(),
+            failed: self.survey.take().map(|it| it.failed).unwrap_or_default(),
             follows_busy_writer,
             next: 0,
             sent: 0,
@@ -152,9 +161,14 @@ impl<P: Peer> Currency<P> {
         context.set_timer(self.settings.retry, Timer::Survey);
     }
 
-    pub(super) fn update_survey(&mut self, member: P, is_surveyed: bool) {
+    pub(super) fn update_survey(&mut self, member: P, is_surveyed: bool, has_failed: bool) {
+        let was_awaited = self.dependents().contains(&member);
         let Some(survey) = &mut self.survey else { return };
+        if has_failed && was_awaited {
+            survey.failed.insert(member);
+        }
         if is_surveyed {
+            survey.failed.remove(&member);
             survey.replicas.entry(member).or_default();
         } else {
             survey.replicas.remove(&member);
@@ -175,6 +189,9 @@ impl<P: Peer> Currency<P> {
                 reported => reported,
             };
             survey.replicas.insert(from, Some(replica));
+        } else if replica == ReplicaState::CatchingUp {
+            // The deciding report may be lost, and the member must not pass for merely silent.
+            survey.replicas.entry(from).or_default().get_or_insert(replica);
         }
     }
 }

@@ -11,7 +11,9 @@ use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
 
-use self::host::{Habits, Host, Machine, Phase, SETTINGS, Seeded, Step, Subject, Writes, includes};
+use self::host::{
+    FORMER, Habits, Host, Machine, Phase, SETTINGS, Seeded, Step, Subject, Writes, includes,
+};
 use crate::Suite;
 use crate::framework::case::Case;
 
@@ -27,6 +29,7 @@ const COMPLETE: &str = "a synchronised replica that does not lag has every due w
 const RETURNED: &str = "a complete replica has what the other side had when the outage ended";
 const CURRENT: &str = "every replica is current again after an outage";
 const KEPT: &str = "a write survives while a member stays";
+const REPORTED: &str = "a node that leaves with the last copy of a write reports the loss";
 const STOPS: &str = "a leaving node stops";
 
 const NONE: Writes = [0; 4];
@@ -132,6 +135,26 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("surveys_one_writer", KEPT),
                 ("surveys_once", STOPS),
             ]
+        ),
+        suite!(
+            "currency-unaware-2",
+            "a node leaves, and the other is unaware that it lacks the last write of a dead writer; \
+             one message is lost",
+            unaware,
+            [("surveys_only_the_first_writer", KEPT)]
+        ),
+        suite!(
+            "currency-second-cluster-2",
+            "the last old member leaves beside a restarted founder, which has one write of its own; \
+             one message is lost",
+            second_cluster,
+            [("surveys_only_busy_writers", KEPT), ("surveys_only_the_latest_writer", KEPT)]
+        ),
+        suite!(
+            "currency-failing-2",
+            "a node leaves beside a lagging replica, and may declare it failed; one message is lost",
+            failing,
+            [("forgets_a_failed_dependent", REPORTED)]
         ),
         suite!(
             "currency-last-2",
@@ -293,15 +316,46 @@ fn handover<X: Subject>() -> World<X> {
     let mut world = world(&[[1, 0, 0, 1], [1, 0, 0, 0]], 2, &[KEPT, STOPS]);
     habits(&mut world, 1).asks = true;
     habits(&mut world, 1).pass_ticks = 2;
-    habits(&mut world, 0).surveys_writers = true;
+    habits(&mut world, 0).has_busy_writers = true;
     first(&mut world, 0, Step::Lag(2));
+    first(&mut world, 0, Step::Leave);
+    world
+}
+
+/// Node 0 has got the write of writer 2 after the former writer's. Neither writer was busy.
+fn unaware<X: Subject>() -> World<X> {
+    let mut world = world(&[[0, 0, 1, 1], OLD], 1, &[KEPT, STOPS]);
+    habits(&mut world, 1).asks = true;
+    first(&mut world, 0, Step::Tell(Request::Arrived(FORMER as u128)));
+    first(&mut world, 0, Step::Tell(Request::Arrived(2)));
+    first(&mut world, 0, Step::Leave);
+    world
+}
+
+/// Node 1 has founded a second cluster, so it takes its empty replica for complete.
+fn second_cluster<X: Subject>() -> World<X> {
+    let mut world = world(&[OLD, NONE], 1, &[KEPT, STOPS]);
+    habits(&mut world, 0).notes_arrivals = true;
+    habits(&mut world, 1).asks = true;
+    first(&mut world, 0, Step::Tell(Request::Arrived(FORMER as u128)));
+    first(&mut world, 1, Step::Write);
+    any_time(&mut world, 0, Step::Leave);
+    world
+}
+
+fn failing<X: Subject>() -> World<X> {
+    let mut world = world(&[OLD, NONE], 1, &[REPORTED, STOPS]);
+    habits(&mut world, 0).has_busy_writers = true;
+    habits(&mut world, 0).loses_members = true;
+    habits(&mut world, 1).asks = true;
+    first(&mut world, 1, Step::Lag(1));
     first(&mut world, 0, Step::Leave);
     world
 }
 
 fn last<X: Subject>() -> World<X> {
     let mut world = world(&[OLD, NONE], 0, &[STOPS]);
-    habits(&mut world, 0).surveys_writers = true;
+    habits(&mut world, 0).has_busy_writers = true;
     habits(&mut world, 0).gives_up = true;
     first(&mut world, 0, Step::Leave);
     any_time(&mut world, 1, Step::Leave);
@@ -317,6 +371,7 @@ fn property<X: Subject>(claim: &'static str, initial: Vec<Writes>) -> Property<H
     Property::new(claim, kind, move |at: &Snapshot<'_, Host<X>, ()>| {
         let hosts = at.locals().map(|local| &local.node.protocol);
         let running = Vec::from_iter(hosts.filter(|it| it.phase != Phase::Stopped));
+        let has_warned = at.locals().any(|local| local.node.protocol.has_warned);
         let survives = |writes| running.iter().any(|it| includes(it.writes, writes));
         running.iter().all(|host| {
             let is_complete = host.is_complete;
@@ -331,6 +386,7 @@ fn property<X: Subject>(claim: &'static str, initial: Vec<Writes>) -> Property<H
                 RETURNED => !is_complete || host.owed.is_none_or(|it| includes(host.writes, it)),
                 CURRENT => host.is_cut_off() || host.status == Status::Current,
                 KEPT => host.phase == Phase::Leaving || initial.iter().all(|it| survives(*it)),
+                REPORTED => has_warned || initial.iter().all(|it| survives(*it)),
                 STOPS => host.phase != Phase::Leaving,
                 _ => unreachable!("{claim} has no predicate"),
             }

@@ -14,12 +14,13 @@ use core::mem;
 use core::time::Duration;
 
 pub(super) use self::leaving::Leaving;
+use self::writers::Arrivals;
 use super::Machine;
 use super::writing::pacing::answers_polls;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Config};
+use crate::cluster::{Capability, Config, MemberState};
 use crate::protocols::currency::{
     Counter, Currency, Message, Notice, Observation, Request, Status, Watermark,
 };
@@ -33,6 +34,7 @@ const RUNS: usize = 8;
 
 pub(crate) struct CurrencyDriver {
     pub(in crate::cluster::services) protocol: ServiceMachine<Currency<SocketPeer>>,
+    pub(super) arrivals: Arrivals,
     /// Whether the protocol has taken a step, or a member has changed, since `take_change`.
     has_changed: bool,
     /// Whether the pass in progress knows which writes its source has seen.
@@ -44,6 +46,7 @@ impl CurrencyDriver {
         let machine = Currency::new(config.currency(), writer);
         Self {
             protocol: ServiceMachine::new(machine, send, seed),
+            arrivals: Arrivals::default(),
             has_changed: false,
             has_staged: false,
         }
@@ -77,6 +80,7 @@ impl CurrencyDriver {
     /// Reports what a step of the map has changed. This runs for each write, so it passes over changes
     /// that do not matter before the next input.
     pub(super) fn after_step(&mut self, cx: &mut Cx<'_>, map: &Machine) {
+        self.report_arrivals(cx);
         if let Some(source) = map.source().filter(|_| !self.machine().is_comparing()) {
             self.request(cx, Request::Began { source, is_complete: map.has_complete_source() });
         }
@@ -149,7 +153,8 @@ impl CurrencyDriver {
         if self.machine().is_surveying() {
             let is_surveyed =
                 id != cx.view.id() && cx.view.is_live(id) && answers_polls(cx.view, id);
-            self.request(cx, Request::Member { id, is_surveyed });
+            let has_failed = cx.view.get(id).is_some_and(|it| it.state == MemberState::Failed);
+            self.request(cx, Request::Member { id, is_surveyed, has_failed });
         }
     }
 

@@ -11,6 +11,7 @@ const INTERFACE: &str = "protocols/currency/interface.rs";
 const OUTAGE: &str = "protocols/currency/outage.rs";
 const SURVEY: &str = "protocols/currency/survey.rs";
 const SYNCHRONIZATION: &str = "protocols/currency/synchronization.rs";
+const WRITERS: &str = "protocols/currency/writers.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {
@@ -159,6 +160,34 @@ pub(super) const BUGS: &[Bug] = &[
         file: SURVEY,
         right: "survey.needed.keys().all(",
         wrong: "survey.needed.keys().any(",
+    },
+    Bug {
+        name: "surveys_only_busy_writers",
+        thought: "a replica that calls itself complete has the writes of every calm writer",
+        file: WRITERS,
+        right: "self.first.get_or_insert(writer);",
+        wrong: "if true { return; }",
+    },
+    Bug {
+        name: "surveys_only_the_latest_writer",
+        thought: "a second cluster lacks the writes of the latest writer",
+        file: WRITERS,
+        right: ".chain(first)",
+        wrong: "",
+    },
+    Bug {
+        name: "surveys_only_the_first_writer",
+        thought: "only a second cluster lacks the writes of a calm writer",
+        file: WRITERS,
+        right: ".chain(latest)",
+        wrong: "",
+    },
+    Bug {
+        name: "forgets_a_failed_dependent",
+        thought: "a member that has failed needs no replica",
+        file: SURVEY,
+        right: "survey.failed.insert(member);",
+        wrong: "",
     },
     Bug {
         name: "surveys_once",

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 
 use rumormill_core::unstable::currency::synchronization::{self, Replica};
 use rumormill_core::unstable::currency::{
-    Counter, Currency, Message, Notice, Observation, Request, Settings, Status, Watermark,
+    Counter, Currency, Message, Notice, Observation, ReplicaState, Request, Settings, Status,
+    Watermark,
 };
 use rumormill_core::{Context, Neighborhood, Never, Pending, Protocol, Route, Ticks, Wiring};
 use rumormill_models::ModelPeer;
@@ -27,6 +28,9 @@ pub(super) trait Subject: Protocol<ModelPeer> {
     fn is_complete(&self, members: &Neighborhood<ModelPeer>) -> bool;
     /// Whether a leaving node stops now.
     fn stops(&self, gives_up: bool) -> bool;
+    /// Whether a node that stops now would report an incomplete replica.
+    fn warns(&self) -> bool;
+    fn writers(&self) -> Vec<u128>;
 }
 
 impl Subject for Machine {
@@ -41,6 +45,14 @@ impl Subject for Machine {
     fn stops(&self, gives_up: bool) -> bool {
         self.may_leave() || gives_up && self.is_stalled()
     }
+
+    fn warns(&self) -> bool {
+        !self.left_behind().is_empty()
+    }
+
+    fn writers(&self) -> Vec<u128> {
+        Vec::from_iter(self.surveyed_writers())
+    }
 }
 
 impl Subject for Seeded {
@@ -54,6 +66,14 @@ impl Subject for Seeded {
 
     fn stops(&self, gives_up: bool) -> bool {
         self.may_leave() || gives_up && self.is_stalled()
+    }
+
+    fn warns(&self) -> bool {
+        !self.left_behind().is_empty()
+    }
+
+    fn writers(&self) -> Vec<u128> {
+        Vec::from_iter(self.surveyed_writers())
     }
 }
 
@@ -78,6 +98,7 @@ pub(super) const SETTINGS: Settings = Settings {
     reviews: 2,
     surveys: 1,
     stalled_surveys: 1,
+    recent_writers: 1,
 };
 
 /// The time between two digests of a node, and between two reviews.
@@ -106,6 +127,8 @@ pub(super) struct Host<X> {
     side: Option<BTreeSet<ModelPeer>>,
     /// What the other side had when the outage ended. `None` until then.
     pub(super) owed: Option<Writes>,
+    /// Whether the node has reported an incomplete replica when it left.
+    pub(super) has_warned: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -124,8 +147,12 @@ pub(super) struct Habits {
     pub(super) is_slow_writer: bool,
     /// The node answers no digest.
     pub(super) is_mute: bool,
-    /// When the node leaves, it asks about the writes of each writer.
-    pub(super) surveys_writers: bool,
+    /// When the node leaves, each writer has just been busy.
+    pub(super) has_busy_writers: bool,
+    /// The node tells the protocol whose writes arrive.
+    pub(super) notes_arrivals: bool,
+    /// A member that reports to be catching up may be declared failed at once.
+    pub(super) loses_members: bool,
     /// When the node leaves, it gives up if no member fetches. It would then report the loss.
     pub(super) gives_up: bool,
     /// The number of ticks that the node's passes take.
@@ -229,6 +256,7 @@ impl<X: Subject> Host<X> {
             is_polled: false,
             side: None,
             owed: None,
+            has_warned: false,
         }
     }
 
@@ -282,6 +310,22 @@ impl<X: Subject> Host<X> {
         }
         self.is_skipped |= message == Message::Skipped;
         self.step(context, |machine, context| machine.on_message(context, from, recast(&message)));
+        if let Message::Report { report, .. } = message
+            && report.replica == ReplicaState::CatchingUp
+            && self.habits.loses_members
+            && context.random(2) == 1
+        {
+            self.tell(context, Request::Member { id: from, is_surveyed: false, has_failed: true });
+        }
+    }
+
+    fn receive(&mut self, context: &mut Cx<'_, X>, writes: Writes) {
+        for (writer, count) in writes.into_iter().enumerate() {
+            if self.habits.notes_arrivals && self.writes[writer] < count {
+                self.tell(context, Request::Arrived(writer as u128));
+            }
+        }
+        self.writes = union(self.writes, writes);
     }
 
     fn show(&mut self, context: &mut Cx<'_, X>, writes: Writes) {
@@ -371,11 +415,18 @@ impl<X: Subject> Host<X> {
 
     fn leave(&mut self, context: &mut Cx<'_, X>) {
         self.phase = Phase::Leaving;
-        let is_surveyed = |it: &u128| self.habits.surveys_writers && self.writes[*it as usize] > 0;
-        let writers = Vec::from_iter((0..4).filter(is_surveyed));
+        let me = u128::from(context.me().0);
+        let is_busy = |it: &u128| self.habits.has_busy_writers && self.writes[*it as usize] > 0;
+        let busy = Vec::from_iter((0..4).filter(is_busy));
+        let is_busy = busy.contains(&me);
+        for writer in busy.into_iter().filter(|it| *it != me) {
+            self.tell(context, Request::Busy(writer));
+        }
+        let mut writers = self.machine.writers();
+        writers.push(me);
         self.observe(context, &writers);
         let members = context.neighborhood().peers().to_vec();
-        self.tell(context, Request::Leave { members, writers, follows_busy_writer: true });
+        self.tell(context, Request::Leave { members, is_busy, follows_busy_writer: true });
     }
 
     /// The member list is reliable, so its stand-ins are sent more often than messages can be lost.
@@ -403,7 +454,9 @@ impl<X: Subject> Host<X> {
             context.cancel_timer(Timer::Lack);
         }
         if self.phase == Phase::Leaving && self.machine.stops(self.habits.gives_up) {
+            let has_warned = self.machine.warns();
             self.stop(context);
+            self.has_warned = has_warned;
         }
     }
 }
@@ -422,7 +475,7 @@ impl<X: Subject> Protocol<ModelPeer> for Host<X> {
         match datagram {
             _ if self.phase == Phase::Stopped => {}
             Datagram::Currency(message) => self.on_currency(context, from, message),
-            Datagram::Write(writes) => self.writes = union(self.writes, writes),
+            Datagram::Write(writes) => self.receive(context, writes),
             Datagram::Ask { .. } if self.habits.is_mute => {}
             Datagram::Ask { is_explicit } => {
                 let Self { writes, is_complete, .. } = *self;
@@ -439,14 +492,17 @@ impl<X: Subject> Protocol<ModelPeer> for Host<X> {
             }
             Datagram::Entries => {
                 if let Some(writes) = self.end_pass(context) {
-                    self.writes = union(self.writes, writes);
+                    self.receive(context, writes);
                     self.observe(context, &[]);
                     self.tell(context, Request::Finished);
                 }
             }
             Datagram::Gone => {
                 context.remove_neighbor(from);
-                self.tell(context, Request::Member { id: from, is_surveyed: false });
+                self.tell(
+                    context,
+                    Request::Member { id: from, is_surveyed: false, has_failed: false },
+                );
             }
             Datagram::Healed(owed) => self.on_healed(context, owed),
         }

@@ -1,18 +1,15 @@
 //! Starts and ends the survey by which a leaving node looks for another complete replica.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::mem;
 use core::time::Duration;
 
 use super::CurrencyDriver;
-use super::writers::RecentWriters;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
 use crate::cluster::services::map::writing::pacing::answers_polls;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Member, MemberState, Warning};
+use crate::cluster::{Capability, Member, Warning};
 use crate::protocols::currency::Request;
 
 /// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
@@ -20,13 +17,10 @@ const LONGEST: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
 pub(crate) struct Leaving {
-    pub(crate) writers: RecentWriters,
     /// When this node last learned of a busy writer, which may be the node itself.
     busy_at: Option<Duration>,
     /// When the node stops waiting regardless of progress.
     deadline: Option<Duration>,
-    /// The members that were declared failed while this node waited for them to catch up.
-    failed: BTreeSet<SocketPeer>,
     /// The members that were catching up when this node left with the last complete replica.
     pub(crate) incomplete: Vec<Member>,
 }
@@ -51,22 +45,12 @@ impl Leaving {
             return;
         }
         let members = view.neighbors().filter(|id| answers_polls(view, *id)).collect();
-        let own = is_polling.then_some(map.next_dot().writer);
-        let writers = Vec::from_iter(self.writers.ids().chain(own));
+        let mut writers = Vec::from_iter(currency.machine().surveyed_writers());
+        writers.push(map.next_dot().writer);
         let follows_busy_writer = self.busy_at.is_some_and(|at| view.now < at + LONGEST);
         currency.observe(cx, map, &writers);
-        currency.request(cx, Request::Leave { members, writers, follows_busy_writer });
+        currency.request(cx, Request::Leave { members, is_busy: is_polling, follows_busy_writer });
         self.deadline.get_or_insert(view.now + LONGEST);
-    }
-
-    /// Notes a member's change. Call this before the survey learns of the change.
-    pub(crate) fn on_member(&mut self, view: &NodeView, currency: &CurrencyDriver, id: SocketPeer) {
-        let has_failed = view.get(id).is_some_and(|it| it.state == MemberState::Failed);
-        if has_failed && currency.machine().dependents().contains(&id) {
-            self.failed.insert(id);
-        } else if view.is_live(id) {
-            self.failed.remove(&id);
-        }
     }
 
     /// The members for which the node stays even beyond the timeout of its flush.
@@ -84,9 +68,8 @@ impl Leaving {
         currency: &mut CurrencyDriver,
         after_flush: bool,
     ) {
-        let failed = mem::take(&mut self.failed);
-        if after_flush && !currency.machine().has_successor() {
-            for id in currency.machine().dependents().into_iter().chain(failed) {
+        if after_flush {
+            for id in currency.machine().left_behind() {
                 self.incomplete.push(cx.view.describe(id));
                 cx.events.warn(Warning::IncompleteReplica(cx.view.describe(id)));
             }

@@ -1,50 +1,52 @@
-//! Remembers the other nodes whose writes to the map a replica may lack without knowing it.
-//!
-//! - Only a *busy* writer, which has recently written a lot, leaves a replica behind.
-//! - A restarted founder and its joiners may have formed a second cluster. Their replicas then lack all
-//!   earlier writes, so the *latest* writer stands for all writers.
+//! Tells the currency protocol whose entries arrive, and which of these writers are *busy*, which means
+//! that they write a lot. This runs for each entry, so it reports only what is new.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
 
+use super::CurrencyDriver;
+use crate::cluster::context::Cx;
 use crate::cluster::services::map::writing::polling::is_busy;
 use crate::cluster::view::NodeView;
+use crate::protocols::currency::Request;
 use crate::protocols::map::Entry;
 
-/// The number of busy writers that are remembered.
-const RECENT: usize = 8;
-
 #[derive(Default)]
-pub(crate) struct RecentWriters {
+pub(crate) struct Arrivals {
     /// The bytes that have arrived from each writer in the current period of the map.
     volumes: BTreeMap<u128, u64>,
-    /// The ids of the busy writers, the latest first.
-    busy: VecDeque<u128>,
-    /// The writer of the entry that has arrived last.
+    /// The writers that have become busy since the latest report.
+    busy: Vec<u128>,
+    /// The writer of the last entry since the latest report.
     latest: Option<u128>,
 }
 
-impl RecentWriters {
+impl Arrivals {
     pub(crate) fn on_entry(&mut self, view: &NodeView, entry: &Entry) {
         let writer = entry.dot().writer;
         self.latest = Some(writer);
-        if self.busy.front() == Some(&writer) {
-            return;
-        }
         let volume = self.volumes.entry(writer).or_default();
+        let was_busy = is_busy(view, *volume);
         *volume += entry.size();
-        if is_busy(view, *volume) {
-            self.busy.retain(|it| *it != writer);
-            self.busy.push_front(writer);
-            self.busy.truncate(RECENT);
+        if !was_busy && is_busy(view, *volume) {
+            self.busy.push(writer);
         }
     }
 
     pub(crate) fn on_period(&mut self) {
         self.volumes.clear();
     }
+}
 
-    /// The ids of these writers. An id may occur twice.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = u128> {
-        self.busy.iter().copied().chain(self.latest)
+impl CurrencyDriver {
+    pub(super) fn report_arrivals(&mut self, cx: &mut Cx<'_>) {
+        let latest = self.arrivals.latest.take();
+        if let Some(writer) = latest.filter(|it| !self.machine().is_recent_writer(*it)) {
+            self.request(cx, Request::Arrived(writer));
+        }
+        for writer in mem::take(&mut self.arrivals.busy) {
+            self.request(cx, Request::Busy(writer));
+        }
     }
 }
