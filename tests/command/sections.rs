@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs;
 use std::time::Duration;
 
-use rumormill::cluster::{All, Cluster, Config, MemoryNetwork};
+use rumormill::cluster::{All, Cluster, Config, MemberState, MemoryNetwork};
 use rumormill::trace::{SectionError, Title, replay_protocol};
 use rumormill::unstable::trace::Section;
 use rumormill::{Context, Protocol, SocketPeer};
@@ -71,6 +71,30 @@ async fn all_machines_replay_and_one_that_differs_is_named() -> Result {
         let (code, text, _) = replay("sections", &changed)?;
         assert!(text.contains(&format!("✗ {machine}, step ")), "{text}");
         assert_eq!((code, text.matches('✗').count()), (Some(1), 1));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_replaces_a_crashed_member_and_leaves_replays() -> Result {
+    let node = Cluster::builder().network(&MemoryNetwork::new(1));
+    let founder = node.clone().join().await?;
+    let node = node.seed(founder.address());
+    let (_survivor, crashed) = (node.clone().join().await?, node.clone().join().await?);
+    crashed.abort().await;
+    sleep(Duration::from_secs(30)).await;
+    let mut config = Config::default();
+    config.replace_crashed = true;
+    let joiner = node.config(config).record("a test").join().await?;
+    sleep(Duration::from_secs(30)).await;
+    assert!(founder.members().iter().all(|it| it.state() != MemberState::Failed));
+    joiner.leave().await?;
+
+    let (code, text, sections) = replay("turnover", &joiner.take_trace().ok_or("it records")?)?;
+    assert_eq!(code, Some(0), "{text}");
+    for machine in ["departure", "ages", "replacement"] {
+        let section = sections.iter().find(|it| it["machine"] == machine).ok_or(machine)?;
+        assert!(section["verdict"] == "identical" && section["steps"].as_u64() > Some(1), "{text}");
     }
     Ok(())
 }
@@ -142,7 +166,7 @@ async fn a_recording_ends_at_its_limit_and_replays_until_there() -> Result {
     assert!(matches!(replayed, Err(SectionError::Cut(it)) if it.steps > 0), "{replayed:?}");
     let (code, text, _) = replay("cut-sections", &trace)?;
     assert!(
-        code == Some(0) && text.matches("until the limit of the recording").count() == 9,
+        code == Some(0) && text.matches("until the limit of the recording").count() == 12,
         "{text}"
     );
     Ok(())

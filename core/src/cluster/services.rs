@@ -202,6 +202,7 @@ impl Services {
             (Section::built_in("history"), &mut self.broadcast.history.protocol),
             (Section::built_in("collecting"), &mut self.collecting.protocol),
         ];
+        let built_in = built_in.into_iter().chain(self.turnover.recordable());
         self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
     }
 

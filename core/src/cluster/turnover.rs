@@ -18,9 +18,11 @@ use super::Message;
 use super::context::Cx;
 use super::services::Service;
 use super::view::{MemberChange, NodeView};
+use crate::driver::Recordable;
 use crate::protocols::departure::Request::Leave;
 use crate::protocols::replacement::Request::Heard;
 use crate::stacks::provider::Message::List;
+use crate::trace::Section;
 use crate::{Event, SocketPeer};
 
 /// The most members that are asked at a time, so that their replies fit into a socket's receive buffer.
@@ -67,6 +69,14 @@ impl Turnover {
             self.departure.protocol.step(cx, Event::Request(Leave));
             self.departure.on_timeout(cx);
         }
+    }
+
+    pub(super) fn recordable(&mut self) -> [(Section, &mut dyn Recordable); 3] {
+        [
+            (Section::built_in("departure"), &mut self.departure.protocol),
+            (Section::built_in("ages"), &mut self.ages.protocol),
+            (Section::built_in("replacement"), &mut self.replacement.protocol),
+        ]
     }
 
     pub(super) fn is_announcing(&self) -> bool {

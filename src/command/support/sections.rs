@@ -8,10 +8,13 @@ use rumormill::protocols::map::Map;
 use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
 use rumormill::trace::{Replayed, SectionError};
+use rumormill::unstable::ages::Ages;
 use rumormill::unstable::collecting::Collecting;
 use rumormill::unstable::currency::Currency;
+use rumormill::unstable::departure::Departure;
 use rumormill::unstable::handover::Handover;
 use rumormill::unstable::lifecycle::{History, Lifecycle};
+use rumormill::unstable::replacement::Replacement;
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
 
@@ -30,11 +33,14 @@ const BUILT_IN: [(&str, Replay); 5] = [
 
 /// The sections whose absence is not an error. Release 0.1.2 recorded none of them, and a
 /// `handover` section exists only for each placement that the node serves.
-const OPTIONAL: [(&str, Replay); 4] = [
+const OPTIONAL: [(&str, Replay); 7] = [
     ("handover", Section::replay::<Handover<_>>),
     ("currency", Section::replay::<Currency<_>>),
     ("history", Section::replay::<History<_>>),
     ("collecting", Section::replay::<Collecting<_>>),
+    ("departure", Section::replay::<Departure<_>>),
+    ("ages", Section::replay::<Ages<_>>),
+    ("replacement", Section::replay::<Replacement<_>>),
 ];
 
 /// Describes the parts of a node that are never recorded.

@@ -22,7 +22,7 @@ const AGE: usize = 30 + 5 + 1 + 10;
 const ATTEMPTS: u8 = 5;
 
 pub(crate) struct AgeFetcher {
-    protocol: ServiceMachine<Ages<SocketPeer>>,
+    pub(super) protocol: ServiceMachine<Ages<SocketPeer>>,
 }
 
 impl AgeFetcher {
