@@ -28,12 +28,6 @@ fn stress(arguments: &[&str]) -> String {
     out
 }
 
-/// Runs a seed that has once shown a bug. Another style of driver would change that run.
-fn assert_passes(seed: u64) {
-    let output = stress(&["--seed", &seed.to_string(), "--runs=1", "--driver=plain"]);
-    assert!(output.contains("no violation"), "{output}");
-}
-
 /// Runs the first seeds. Each of the [`MECHANISMS`] must occur in a hundredth of them.
 fn sweep(runs: u64) -> Value {
     let output = stress(&["--runs", &runs.to_string(), "--json"]);
@@ -83,66 +77,6 @@ fn duplicates_do_not_multiply_the_walks_of_a_search() {
             .expect("a document");
     let duplicates = report["coverage"]["datagrams duplicated"].as_u64().expect("a count");
     assert!((500..50_000).contains(&duplicates), "{duplicates}");
-}
-
-/// In this seed, a node learns by gossip that a failed owner of shards was forgotten.
-#[test]
-fn owners_follow_a_change_of_the_list_that_has_no_notice() {
-    assert_passes(5365);
-}
-
-/// In this seed, a relay with a slow uplink returns from its bypass, and so do its children in the same zone.
-#[test]
-fn the_children_of_a_slow_relay_do_not_excuse_it() {
-    assert_passes(9319);
-}
-
-/// In this seed, a subscriber's acknowledgement waits behind its own publication for the stall timeout.
-#[test]
-fn a_subscriber_with_a_busy_uplink_is_not_skipped() {
-    assert_passes(59751);
-}
-
-/// In this seed, a replica lags behind a relay with a slow uplink, and begins to fetch from that relay.
-#[test]
-fn a_lagging_replica_leaves_a_slow_source() {
-    assert_passes(2459);
-}
-
-/// In this seed, a replica lags behind a relay with a slow downlink, which has its zone's first turn to fetch.
-#[test]
-fn a_lagging_replica_does_not_wait_for_the_turn_of_a_slow_member() {
-    assert_passes(6539);
-}
-
-/// In this seed, the relay of a zone crashes, and random digests do not lead to the zone's complete replicas.
-#[test]
-fn a_lagging_replica_looks_for_a_source_in_its_zone() {
-    assert_passes(9679);
-}
-
-/// In this seed, the relay of a zone has a slow uplink, and keeps its place because all its children lag.
-#[test]
-fn a_zone_catches_up_around_its_slow_relay() {
-    assert_passes(7939);
-}
-
-/// In this seed, a replica begins to lag while it fetches from another zone, and then turns to a slow member.
-#[test]
-fn a_lagging_replica_does_not_wait_for_answers_that_it_ignores() {
-    assert!(stress(&["--seed=7799", "--runs=1"]).ends_with("no violation in 1 run\n"));
-}
-
-/// In this seed, the founder restarts and forms a second cluster, while the last old member leaves.
-#[test]
-fn the_last_old_member_leaves_its_writes_to_a_second_cluster() {
-    assert_passes(9022);
-}
-
-/// In this seed, a node of a minority first marks its answers when the partition has just healed.
-#[test]
-fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
-    assert_passes(3098);
 }
 
 #[test]

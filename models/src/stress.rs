@@ -21,6 +21,8 @@ mod coverage;
 mod generate;
 pub mod hosted;
 mod oracles;
+#[cfg(test)]
+mod regressions;
 mod scenario;
 mod sim;
 mod violation;

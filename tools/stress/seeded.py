@@ -5,7 +5,8 @@
     tools/stress/seeded.py --match-only
 
 Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
-unless the command finds each of them, with a counterexample of at most 60 lines.
+unless the command finds each of them, with a counterexample of at most 60 lines. Some bugs
+must instead fail a given test of the models.
 With --match-only, it builds nothing, and only checks that each bug still matches the source.
 
 The copy also has a leak, which the soak must find:
@@ -300,6 +301,109 @@ HOST_BUGS = {
     ),
 }
 
+# Each bug follows a part of the name of the test in stress/regressions.rs that must catch it.
+REGRESSIONS = {
+    "owners-wait-for-a-notice": (
+        "owners_follow_a_change",
+        Bug(
+            "cluster/endpoint/dispatch.rs",
+            "view.list_revision() != revision",
+            "false",
+        ),
+    ),
+    "an-acknowledgement-waits-its-turn": (
+        "a_subscriber_with_a_busy_uplink",
+        Bug(
+            "cluster/context.rs",
+            "bulk.is_urgent()",
+            "false",
+        ),
+    ),
+    "children-excuse-their-relay": (
+        "the_children_of_a_slow_relay",
+        Bug(
+            "protocols/topics/hops.rs",
+            "self.links[it].bypass.is_suspect",
+            "self.links[it].bypass.length > 0",
+        ),
+    ),
+    "a-slow-source-is-kept": (
+        "leaves_a_slow_source",
+        Bug(
+            "cluster/services/map/repair/sources.rs",
+            "self.unanswered >= LATE << self.switches",
+            "false",
+        ),
+    ),
+    "the-second-waits-for-its-turn": (
+        "the_turn_of_a_slow_member",
+        Bug(
+            "cluster/services/map/repair/sources.rs",
+            "self.duration >= SECOND_TURN",
+            "false",
+        ),
+    ),
+    "a-source-is-found-by-chance": (
+        "looks_for_a_source_in_its_zone",
+        Bug(
+            "cluster/services/map/repair/sources.rs",
+            "Some(Request::Compare(self.next_in_zone(view).unwrap_or(writer)))",
+            "None",
+        ),
+    ),
+    "only-a-gap-blames-the-relay": (
+        "a_zone_catches_up",
+        Bug(
+            "cluster/services/map/repair/sources.rs",
+            "is_remote && self.duration >= LATE",
+            "false",
+        ),
+    ),
+    "an-ignored-pass-goes-on": (
+        "answers_that_it_ignores",
+        Bug(
+            "cluster/services/map/repair/sources.rs",
+            "source.is_some_and(|it| !self.may_fetch_from(view, it))",
+            "false",
+        ),
+    ),
+    "the-latest-writer-stands-for-all": (
+        "to_a_second_cluster",
+        Bug(
+            "protocols/currency/writers.rs",
+            "busy.iter().chain(latest).chain(first).copied().collect()",
+            "busy.iter().chain(latest.front()).copied().collect()",
+        ),
+    ),
+    "only-busy-writers-are-surveyed": (
+        "the_last_write_of_a_crashed_writer",
+        Bug(
+            "protocols/currency.rs",
+            "self.writers.on_arrived(id, self.settings.recent_writers)",
+            "()",
+        ),
+    ),
+    "only-polls-show-a-lag": (
+        "lags_behind_a_crashed_writer",
+        Bug(
+            "protocols/currency/debts.rs",
+            "self.replica.count(counter) < due && !is_known",
+            "false",
+        ),
+    ),
+    "a-return-reveals-no-outage": (
+        "noticed_only_at_its_end",
+        Bug(
+            "cluster/services/map.rs",
+            "cx.lifecycle.reveals_outage(change)",
+            "false",
+        ),
+    ),
+}
+
+# The bugs that a test of the models must catch, each with the filter for that test.
+TESTED = {name: ("conformance", bug) for name, bug in HOST_BUGS.items()} | REGRESSIONS
+
 # For the soak, since `stress` does not measure the heap: 200 bytes with each delivered message.
 LEAK = Bug(
     "cluster/services/broadcast.rs",
@@ -320,9 +424,10 @@ pub fn is_seeded(bug: &str) -> bool {
 def patched_files() -> dict[str, str]:
     """The text of each file of the core that gets a bug. Exits if a bug no longer matches."""
     safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
+    tested = [(name, bug) for name, (_, bug) in TESTED.items()]
     texts: dict[str, str] = {}
     outdated = []
-    for name, bug in [*BUGS.items(), *HOST_BUGS.items(), *safeguards, ("leak", LEAK)]:
+    for name, bug in [*BUGS.items(), *tested, *safeguards, ("leak", LEAK)]:
         path = ROOT / "core/src" / bug.file
         text = texts.get(bug.file, path.read_text() if path.exists() else "")
         if text.count(bug.right) != 1:
@@ -363,14 +468,15 @@ def is_found(name: str) -> bool:
     return 0 < len(report["counterexample"]) <= LINES
 
 
-def breaks_conformance(name: str) -> bool:
-    """Runs the conformance tests with one bug."""
+def breaks_test(name: str) -> bool:
+    """Runs the tests that must catch a bug, with that bug."""
+    test, _ = TESTED[name]
     command = ["cargo", "test", "--locked", "--target-dir", str(COPY.parent)]
-    command += ["--package=rumormill-models", "--features=stress", "--lib", "conformance"]
+    command += ["--package=rumormill-models", "--features=stress", "--lib", test]
     environment = os.environ | {"RUSTFLAGS": "-Awarnings", "SEEDED_BUG": name}
     done = subprocess.run(command, cwd=COPY, env=environment, capture_output=True, timeout=TIMEOUT)
     has_failed = b"test result: FAILED" in done.stdout
-    print(f"\n== {name}: {'found' if has_failed else 'not found'} by the conformance tests")
+    print(f"\n== {name}: {'found' if has_failed else 'not found'} by `{test}`")
     return has_failed
 
 
@@ -380,11 +486,12 @@ def main() -> int:
         patched_files()
         return 0
     seed()
-    build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
-    build += ["--no-default-features", "--features", "cli,stress"]
-    subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
-    names = sys.argv[1:] or [*BUGS, *HOST_BUGS]
-    found = [breaks_conformance(name) if name in HOST_BUGS else is_found(name) for name in names]
+    names = sys.argv[1:] or [*BUGS, *TESTED]
+    if any(name in BUGS for name in names):
+        build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
+        build += ["--no-default-features", "--features", "cli,stress"]
+        subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
+    found = [breaks_test(name) if name in TESTED else is_found(name) for name in names]
     return int(not all(found))
 
 

@@ -86,6 +86,7 @@ counters! {
     SkippedMembers: "members skipped by a batch of writes",
     Lagging: "replicas that began to lag",
     LagJudged: "marks of lagging replicas checked",
+    OrphanJudged: "marks checked after the writer has stopped",
     AwaitedReplica: "departures that waited for a replica",
     ReplicaLossReported: "departures that reported an incomplete replica",
     SuccessionJudged: "departures whose writes were looked for elsewhere",

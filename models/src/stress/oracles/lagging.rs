@@ -5,8 +5,11 @@
 //! A replica that lacks a busy writer's due writes must be marked at once if it was skipped. If the
 //! writes are only queued, it must be marked three gossip intervals later.
 //!
-//! The promise holds while the polls arrive. Encryption hides which datagrams are polls, so the oracle
-//! takes every short datagram for one.
+//! A writer that has stopped sends no polls. Once all other members have its write, any digest shows
+//! the replica that it is behind, and the replica must be marked within a longer time.
+//!
+//! The promise holds while the polls or the digests arrive. Encryption hides which datagrams these are,
+//! so the oracle takes every short datagram for one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,6 +28,13 @@ const INTERVALS: u32 = 3;
 
 /// The further gossip intervals until a replica is marked that was not skipped.
 const GRACE: u32 = 3;
+
+/// The manual's longest time from a digest that shows a missing write to the mark.
+const KNOWN: Duration = Duration::from_secs(3);
+
+/// The gossip intervals that may pass until a digest shows a missing write. Twelve of them cover a pass
+/// that waits for a crashed source.
+const LEARNING: u32 = INTERVALS + 12;
 
 /// A writer is busy with this fraction of `Limits::batch`, which is 32 KiB by default.
 const BUSY: usize = 8;
@@ -51,6 +61,15 @@ struct Writer {
     listed_since: BTreeMap<Pid, u64>,
     /// For each member, when it came to have how many of the writes.
     progress: BTreeMap<Pid, Vec<(Duration, u64)>>,
+}
+
+impl Writer {
+    /// How many of the writes a member had at `time`.
+    fn count_at(&self, member: Pid, time: Duration) -> Option<u64> {
+        let progress = self.progress.get(&member)?;
+        let (_, count) = progress[..progress.partition_point(|(at, _)| *at <= time)].last()?;
+        Some(*count)
+    }
 }
 
 #[derive(Clone, Copy, Default)]
@@ -126,7 +145,12 @@ impl LagOracle {
             behind.extend(writer.writes.range(have..).next().map(|_| (by, have)));
         }
         for (by, have) in behind {
-            let Some(write) = self.overdue_write(cluster, map, (by, pid), have) else { continue };
+            let (overdue, counter) = if cluster.processes[by].state == State::Stopped {
+                (self.orphaned_write(cluster, map, (by, pid), have), Counter::OrphanJudged)
+            } else {
+                (self.overdue_write(cluster, map, (by, pid), have), Counter::LagJudged)
+            };
+            let Some(write) = overdue else { continue };
             ensure!(
                 process.endpoint.map_freshness().is_err(),
                 Lag,
@@ -134,7 +158,7 @@ impl LagOracle {
                 process.name,
                 cluster.processes[by].name
             );
-            cluster.coverage.count(Counter::LagJudged);
+            cluster.coverage.count(counter);
         }
         Ok(())
     }
@@ -154,9 +178,9 @@ impl LagOracle {
         let polled_at = cluster.now.checked_sub(self.delay(cluster, by, pid) + grace)?;
         let since = polled_at.checked_sub(interval * INTERVALS)?;
         let first = writer.listed_since.get(&pid).map_or(have, |listed| have.max(*listed));
-        let witnessed = writer.progress.iter().filter_map(|(witness, progress)| {
-            let (_, count) = progress[..progress.partition_point(|(at, _)| *at <= since)].last()?;
-            Some(*count).filter(|it| *it > first && self.is_witness(cluster, by, *witness, since))
+        let witnessed = writer.progress.keys().filter_map(|witness| {
+            let count = writer.count_at(*witness, since)?;
+            Some(count).filter(|it| *it > first && self.is_witness(cluster, by, *witness, since))
         });
         let due = witnessed.max()?;
         // A poll needs a session, and so an answer to the writer's handshake.
@@ -183,6 +207,30 @@ impl LagOracle {
         is_busy.then_some(oldest)
     }
 
+    /// The first write of a stopped writer that a replica lacks, if digests must have told the replica so.
+    fn orphaned_write(
+        &self,
+        cluster: &Cluster<'_>,
+        map: &MapOracle,
+        (by, pid): (Pid, Pid),
+        have: u64,
+    ) -> Option<Version> {
+        let writer = &self.writers[&by];
+        let stopped_at = cluster.processes[by].stopped_at?;
+        let witnessed = |member: Pid| {
+            let round_trip = self.delay(cluster, pid, member) + self.delay(cluster, member, pid);
+            let limit = KNOWN + longest_interval(cluster) * LEARNING + round_trip;
+            let since = cluster.now.checked_sub(limit).filter(|it| *it >= stopped_at)?;
+            let lost_at = self.link(pid, member).lost_at.max(self.link(member, pid).lost_at);
+            let is_heard = lost_at < since && is_connected(cluster, pid, member, since);
+            writer.count_at(member, since).filter(|_| is_heard)
+        };
+        // `None` is the least value, so every other member must be a witness.
+        let due = cluster.members().filter(|it| *it != pid).map(witnessed).min()??;
+        let mut writes = writer.writes.range(have..due.max(have)).map(|(_, it)| *it);
+        writes.find(|it| !map.has(pid, *it))
+    }
+
     /// Whether a member has been able to report its progress to a writer within each interval.
     fn is_witness(&self, cluster: &Cluster<'_>, by: Pid, member: Pid, since: Duration) -> bool {
         let round_trip = self.delay(cluster, by, member) + self.delay(cluster, member, by);
@@ -206,7 +254,7 @@ fn longest_interval(cluster: &Cluster<'_>) -> Duration {
     cluster.scenario.config.gossip_interval * 102 / 100
 }
 
-/// Whether a writer and a member have run without a pause from `since` on, and list each other.
+/// Whether two members have run without a pause from `since` on, and list each other.
 fn is_connected(cluster: &Cluster<'_>, by: Pid, member: Pid, since: Duration) -> bool {
     let has_run =
         |it: &Process| it.state != State::Stopped && !it.has_left() && it.paused_until < since;

@@ -1,8 +1,10 @@
 //! Checks that a node which leaves in order does not take the last copy of a write with it, unless it
 //! reports the loss.
 //!
-//! The promise holds while a reachable member stays. It does not cover the writes from before a crash,
-//! since their writer may not have passed them on.
+//! The promise holds while a reachable member stays. A crash exempts the writes that no running member
+//! has at that moment. A member that is leaving does not count, since it may already rely on the crashed one.
+
+use std::collections::BTreeSet;
 
 use super::history::Version;
 use super::map::MapOracle;
@@ -13,16 +15,17 @@ use crate::stress::violation::{Verdict, ensure};
 
 #[derive(Default)]
 pub(crate) struct SuccessionOracle {
-    /// The first write since a member last stopped without having left.
-    first_covered: Version,
+    /// The writes that no running member had when a member stopped without having left.
+    exempt: BTreeSet<Version>,
     /// The processes that have announced their departure. They may run for a little longer.
     departed: Pids,
 }
 
 impl SuccessionOracle {
     /// Records that a member has crashed, or was killed while it was leaving.
-    pub(crate) fn on_crash(&mut self, map: &MapOracle) {
-        self.first_covered = map.next_version();
+    pub(crate) fn on_crash(&mut self, cluster: &Cluster<'_>, map: &MapOracle) {
+        let has_survived = |write: &Version| cluster.members().any(|pid| map.has(pid, *write));
+        self.exempt.extend((0..map.next_version()).filter(|it| !has_survived(it)));
     }
 
     /// Checks a process if it has just announced its departure.
@@ -47,7 +50,7 @@ impl SuccessionOracle {
         }
         let is_reported = |write| unflushed.writes.is_some() && map.write(write).by == pid;
         let writes = map.shown(pid).values.values().copied();
-        let writes = Vec::from_iter(writes.filter(|it| *it >= self.first_covered));
+        let writes = Vec::from_iter(writes.filter(|it| !self.exempt.contains(it)));
         for &write in writes.iter().filter(|it| !is_reported(**it)) {
             ensure!(
                 remaining(cluster).any(|other| map.has(other, write)),

@@ -284,7 +284,7 @@ impl ClusterSim<'_> {
     /// Stops a member that has not finished leaving.
     fn kill(&mut self, pid: Pid) {
         self.stop(pid);
-        self.oracles.succession.on_crash(&self.oracles.map);
+        self.oracles.succession.on_crash(&self.cluster, &self.oracles.map);
     }
 
     pub(super) fn crash(&mut self, pid: Pid) {
