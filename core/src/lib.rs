@@ -169,6 +169,9 @@ pub mod unstable {
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;
     }
+    pub mod text {
+        pub use crate::util::text::*;
+    }
     pub mod trace {
         pub use crate::trace::section::{HOSTED, RELEASE, Section};
     }

@@ -8,3 +8,4 @@ pub(crate) mod index;
 pub mod peer_index;
 pub mod seen;
 pub(crate) mod set;
+pub(crate) mod text;

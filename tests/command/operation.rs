@@ -7,6 +7,7 @@ mod endless;
 mod http;
 mod kubernetes;
 mod map;
+mod names;
 mod placement;
 mod rotation;
 mod send;

@@ -23,6 +23,7 @@ use crate::keys::{KeyRing, erasing_stack};
 use crate::protocols::lifecycle::Trust;
 use crate::trace::Title;
 use crate::transport::Transport;
+use crate::util::text::printable;
 use crate::wire::{Label, Wire};
 use crate::{Bias, Durable, Peer, Protocol, SocketPeer};
 
@@ -74,8 +75,9 @@ pub enum StartError {
     NoSeed,
     /// The stored map belongs to another cluster, which has this label.
     #[error(
-        "the stored map belongs to the cluster {0:?}; use that label or another data directory, \
-         or set adopt_data_from to that label to start a separate cluster from a copy"
+        "the stored map belongs to the cluster \"{}\"; use that label or another data directory, \
+         or set adopt_data_from to that label to start a separate cluster from a copy",
+        printable(.0)
     )]
     OtherCluster(String),
     /// One of the application's own protocols cannot be hosted.

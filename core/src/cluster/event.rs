@@ -27,6 +27,7 @@ use crate::protocols::key_rotation::{Change, OperationId};
 use crate::protocols::sample_and_collide::Failure;
 use crate::reach::Outcome;
 use crate::rumor::Id;
+use crate::util::text::printable;
 
 /// How long the driver may take to answer an output before the node warns. The value equals the
 /// default timeout of a confirmation.
@@ -468,9 +469,10 @@ pub enum Warning {
     /// other node knew. Contains that node's name, or its address if it had no name. See
     /// [`adopt_data_from`](super::Config::adopt_data_from).
     #[error(
-        "the data directory was written by the node {0:?}, so this node joins that node's cluster, \
+        "the data directory was written by the node \"{}\", so this node joins that node's cluster, \
          whatever its seeds are; if it belongs to a separate cluster, stop it now, give it another \
-         label, and set adopt_data_from to the present label"
+         label, and set adopt_data_from to the present label",
+        printable(.0)
     )]
     ForeignData(String),
     /// A node with another address answers at this seed, but this node cannot join through it.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::capabilities;
 use crate::SocketPeer;
 use crate::protocols::membership::{Cause, Profile, State};
+use crate::util::text::printable;
 
 /// A snapshot of what this node knows about a member, which may be the node itself. Cheap to clone.
 ///
@@ -130,12 +131,12 @@ impl Member {
     }
 }
 
-/// Control characters in the name are escaped, since it comes from the network.
+/// Control characters in the name are replaced, since it comes from the network.
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.name() {
             "" => write!(f, "{}", self.address()),
-            name => write!(f, "{} ({})", self.address(), name.escape_debug()),
+            name => write!(f, "{} ({})", self.address(), printable(name)),
         }
     }
 }

@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
+use rumormill_core::unstable::text::printable;
+
 use super::network::{Interface, Network};
 use super::seed::Seed;
 
@@ -146,7 +148,7 @@ impl fmt::Display for AdvertiseError {
         let Self { advertise, bind, is_ambiguous, candidates } = self;
         let scope = match advertise {
             Advertise::Subnet(network, prefix) => format!("the subnet {network}/{prefix}"),
-            Advertise::Interface(name) => format!("the interface {}", name.escape_debug()),
+            Advertise::Interface(name) => format!("the interface {}", printable(name)),
             _ => "this host".into(),
         };
         let listed = Vec::from_iter(candidates.iter().map(|it| format!("{} ({})", it.ip, it.name)));

@@ -1,10 +1,6 @@
 //! Text from the network, made safe for a terminal.
 
-/// Replaces the characters of untrusted text that could move the cursor, change a terminal's colours, or reorder the
-/// surrounding text.
-pub fn printable(text: &str) -> String {
-    text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
-}
+pub use crate::unstable::text::{is_harmless, printable};
 
 /// Escapes the characters that [`printable`] replaces, as in `\u202e`, but keeps line breaks. JSON
 /// keeps its meaning, because such characters occur only within its strings.
@@ -30,18 +26,6 @@ fn escape_unless(text: String, is_kept: impl Fn(char) -> bool) -> String {
         }
     }
     escaped
-}
-
-/// Whether a terminal just shows the character.
-pub fn is_harmless(c: char) -> bool {
-    c == '\t' || !c.is_control() && !is_reordering(c)
-}
-
-/// Whether the character begins or ends a bidirectional embedding, override or isolate (Unicode
-/// Standard Annex 9). Ordinary right-to-left text does not need these. Directional marks such as
-/// U+200F are allowed, since they affect the order no more than a letter does.
-fn is_reordering(c: char) -> bool {
-    matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// A printable prefix of a line, to quote in a log message.

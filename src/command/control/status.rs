@@ -118,7 +118,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         };
         let since = duration(now().saturating_sub(shown.started));
         let address = node.node;
-        let cluster = &shown.cluster;
+        let cluster = printable(&shown.cluster);
         let secrecy = match shown.encrypted {
             Some(true) => "; encrypted",
             Some(false) => "; not encrypted",

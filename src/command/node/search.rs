@@ -16,7 +16,7 @@ use rumormill::protocols::search::Mode;
 use tokio::time::{Instant, timeout};
 
 use crate::command::Outcome;
-use crate::command::support::output::Output;
+use crate::command::support::output::{Output, printable};
 use crate::command::support::parse::{address, interval, milliseconds};
 use crate::command::support::signals::{Signals, force_exit_after_signal};
 use crate::command::support::{client, search_text};
@@ -99,9 +99,9 @@ impl Arguments {
         }
         let advice = |via| {
             format!(
-                "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file, \
-                 --transport, the TLS settings and --overlay, or wait longer with --join-timeout",
-                config.label,
+                "no node of the cluster `{}` answers at {via} within {} ms; check firewalls, --via, --label, \
+                 --key-file, --transport, the TLS settings and --overlay, or wait longer with --join-timeout",
+                printable(&config.label),
                 self.join_timeout().as_millis()
             )
         };

@@ -13,6 +13,7 @@ use core::net::SocketAddr;
 
 use super::LifecycleView;
 use crate::cluster::{Member, MemberState, Uncertainty};
+use crate::util::text::printable;
 use crate::{Peer, SocketPeer};
 
 /// Why no member was forgotten.
@@ -20,7 +21,7 @@ use crate::{Peer, SocketPeer};
 #[non_exhaustive]
 pub enum ForgetError {
     /// No member has this name or address.
-    #[error("no member has the name or address `{0}`; check the member list")]
+    #[error("no member has the name or address `{}`; check the member list", printable(.0))]
     Unknown(String),
     /// The member is live.
     #[error("{0} has not failed; stop it, and try again when it counts as failed")]

@@ -12,6 +12,7 @@ use rumormill::reach::{Outcome, Reach};
 
 use crate::command::support::client::{self, TransportFlags};
 use crate::command::support::numbers::seconds;
+use crate::command::support::output::printable;
 
 /// The maximum time to wait for the member list.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,7 +40,7 @@ impl Client {
                 "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label, \
                  --key-file, --transport and the TLS settings; nodes that are still joining, or run with --overlay, \
                  have no list",
-                config.label,
+                printable(&config.label),
                 seconds(timeout.as_secs_f64())
             )
         };

@@ -14,7 +14,7 @@ use super::sizes::{Interval, Sizes};
 use super::values::Values;
 use super::warnings;
 use crate::command::support::numbers::counted;
-use crate::command::support::output::{log_info, log_warn};
+use crate::command::support::output::{log_info, log_warn, printable};
 
 /// How long events are collected before they are logged, so that members that join at the same time
 /// share one log line.
@@ -163,7 +163,7 @@ impl EventLog {
     }
 
     fn say_joined(&mut self, members: &str) {
-        let label = &self.config.label;
+        let label = printable(&self.config.label);
         let size = counted(self.live.len(), "node", "nodes");
         log_info(format_args!("joined: {members}; the cluster `{label}` has {size}"));
         if !self.logged.label && self.live.iter().any(|id| !id.address().ip().is_loopback()) {

@@ -7,7 +7,7 @@ use rumormill::cluster::{Cluster, Member, Unconfirmed};
 use tokio::time::{sleep, timeout};
 
 use crate::command::support::confirmation::some_of;
-use crate::command::support::output::{log_info, log_warn, printable};
+use crate::command::support::output::{log_info, log_warn};
 use crate::command::support::signals::{Signals, postpone_forced_exit};
 
 /// How long a leaving node waits for other members to receive its messages. The wait is extended
@@ -70,5 +70,5 @@ pub(super) fn warn_of_unflushed(cluster: &Cluster) {
 }
 
 fn listed(members: &[Member]) -> String {
-    some_of(&Vec::from_iter(members.iter().map(|it| printable(&it.to_string()))))
+    some_of(&Vec::from_iter(members.iter().map(Member::to_string)))
 }

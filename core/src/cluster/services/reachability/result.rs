@@ -6,6 +6,7 @@ use core::fmt;
 use core::time::Duration;
 
 use crate::cluster::Member;
+use crate::util::text::printable;
 
 /// Who reaches whom.
 #[derive(Clone, PartialEq, Debug)]
@@ -116,12 +117,7 @@ impl fmt::Display for Finding {
                 write!(f, "the members of {} cannot reach each other", self.from)
             }
             (Fault::Separated, Zone(a), Zone(b)) => {
-                write!(
-                    f,
-                    "zones {} and {} cannot reach each other",
-                    a.escape_debug(),
-                    b.escape_debug()
-                )
+                write!(f, "zones {} and {} cannot reach each other", printable(a), printable(b))
             }
             (Fault::Separated, from, to) => write!(f, "{from} and {to} cannot talk"),
             (Fault::Blocked, from, to) => write!(f, "nothing from {from} reaches {to}"),
@@ -144,13 +140,13 @@ impl fmt::Display for Finding {
     }
 }
 
-/// A member displays as its name, or else as its address. Control characters are escaped.
+/// A member displays as its name, or else as its address. Control characters are replaced.
 impl fmt::Display for Party {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Member(it) if it.name().is_empty() => write!(f, "{}", it.address()),
-            Self::Member(it) => write!(f, "{}", it.name().escape_debug()),
-            Self::Zone(zone) => write!(f, "zone {}", zone.escape_debug()),
+            Self::Member(it) => f.write_str(&printable(it.name())),
+            Self::Zone(zone) => write!(f, "zone {}", printable(zone)),
             Self::All => f.write_str("any member"),
         }
     }
