@@ -35,10 +35,12 @@ use super::protocol::confirmation::{Confirmation, Proof};
 use super::protocol::freshness::Staleness;
 use super::protocol::placement::Placement;
 use super::protocol::reachability::Reachability;
-use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
+use super::protocol::status::{
+    Member, Message, Obstacle, Protocol, Services, Status, Totals, explain, has_details, now,
+};
 use super::protocol::text::beginning;
 use crate::cluster::{
-    self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage, ServiceError,
+    self, Cluster, Encryption, ForwardSecrecy, Metrics, RecentMessage, ServiceError,
 };
 use replying::OpenQueries;
 use responding::Responders;
@@ -125,7 +127,7 @@ impl Service {
     }
 
     pub(super) async fn reachability(&self) -> Result<Reachability, ServiceError> {
-        Ok((&self.cluster.reachability().await?).into())
+        Ok(Reachability::new(&self.cluster.reachability().await?, self.cluster.connections()))
     }
 
     pub(super) fn members(&self) -> Vec<Member> {
@@ -165,21 +167,8 @@ impl Service {
         let metrics = cluster.metrics();
         let problem = cluster.readiness().err();
         let prediction = Prediction::new(&config);
-        let reason = problem.filter(|problem| {
-            matches!(
-                problem,
-                NotReady::Mismatch(..)
-                    | NotReady::PartialMismatch(..)
-                    | NotReady::SeedNotJoined
-                    | NotReady::SeedLeadsBack(_)
-                    | NotReady::SeedElsewhere(_)
-                    | NotReady::AddressLost(_)
-                    | NotReady::Founding
-                    | NotReady::StoreFailed
-                    | NotReady::ProtocolStopped
-                    | NotReady::InvalidCertificate
-            )
-        });
+        let connections = cluster.connections();
+        let absent = cluster.absent_members();
         let certificates = self.certificates();
         let forward_secrecy = match certificates.cluster {
             Some(_) => ForwardSecrecy::Require,
@@ -194,7 +183,7 @@ impl Service {
             cluster: config.label,
             peer: cluster.id().to_string(),
             started: cluster.id().epoch().0,
-            connections: cluster.connections(),
+            connections,
             encrypted: cluster.is_encrypted(),
             accepts_plaintext: certificates.cluster.is_none()
                 && cluster.key_ring().is_some()
@@ -205,7 +194,10 @@ impl Service {
             crl_warning: self.crl_warning(),
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
-            reason: reason.map(|reason| reason.to_string()),
+            reason: problem.filter(has_details).map(|it| it.to_string()),
+            incomplete: cluster
+                .incompleteness()
+                .map(|why| explain(why, connections, !absent.is_empty())),
             cut_off: self.cut_off().map(|cause| cause.to_string()),
             stale: self.staleness(),
             map_stale: Staleness::of(cluster.map().freshness()),
@@ -215,7 +207,7 @@ impl Service {
                 .latest_reachability()
                 .map(|it| it.started.as_millis() as u64),
             members,
-            absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),
+            absent: absent.iter().map(|it| Member::new(it, None)).collect(),
             departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
             map: cluster.map().status(),
             gauges: cluster.gauges(),

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import socket
 import subprocess
 import tempfile
 import time
@@ -112,7 +113,7 @@ class PageTest(unittest.TestCase):
 
         others[1].kill()
         self.shows("#health", "1 member has failed")
-        self.shows("#advice", "members forget")
+        self.shows("#advice", re.compile("firewalls first.*members forget"))
         self.shows("#members .failed", others[1].address)
         self.page.clock.set_system_time(time.time() + 3600)
         self.shows("#members .failed", " min")
@@ -138,6 +139,17 @@ class PageTest(unittest.TestCase):
         self.page.press("#token", "Enter")
         self.shows("#conclusion", "all 2 members reach each other")
         expect(self.page.locator("#matrix .good")).to_have_count(2)
+
+    def test_a_node_that_misses_members_points_to_the_firewall(self) -> None:
+        closed = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        closed.bind(("127.0.0.1", 0))
+        for flag, headline in [
+            (f"--join=127.0.0.1:{closed.getsockname()[1]}", "does not reach its cluster"),
+            ("--expected-size=3", "misses expected members"),
+        ]:
+            self.page.goto(self.start("--http", "127.0.0.1:0", flag).site)
+            self.shows("#health", headline)
+            self.shows("#advice", "check firewalls")
 
     def test_keys_appear_as_text_and_are_filtered(self) -> None:
         self.page.goto(self.first.site)

@@ -6,6 +6,7 @@ mod collecting;
 mod dispatch;
 mod event_loop;
 mod hosting;
+pub(crate) mod incompleteness;
 mod map;
 pub(crate) mod mechanisms;
 mod members;

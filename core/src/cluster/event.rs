@@ -202,7 +202,7 @@ pub enum Warning {
     Mismatch(SocketAddr, Mismatch),
     /// A seed has not answered yet.
     #[error(
-        "the seed {0} does not answer; check that it runs with the same label, key and transport, \
+        "the seed {0} does not answer; check firewalls, that it runs with the same label, key and transport, \
          and that no two embedded nodes start with the same entropy"
     )]
     SilentSeed(SocketAddr),
@@ -278,8 +278,8 @@ pub enum Warning {
     },
     /// A member that this node [remembers](super::Endpoint::absent_members) has not answered yet.
     #[error(
-        "{0} was a member before this node restarted, and does not answer; check that it runs with the same key, \
-         transport and TLS settings, or forget it if it is gone for good"
+        "{0} was a member before this node restarted, and does not answer; check firewalls, and that it runs with \
+         the same key, transport and TLS settings, or forget it if it is gone for good"
     )]
     AbsentMember(Member),
     /// The node has left before this live subscriber had acknowledged its publications.

@@ -21,6 +21,7 @@
 use std::sync::Arc;
 
 pub use rumormill_core::cluster::reachability::*;
+use rumormill_core::unstable::reachability::incompleteness;
 use tokio::sync::oneshot;
 
 use super::{Cluster, ServiceError};
@@ -42,7 +43,8 @@ impl Tests {
 
 impl Cluster {
     /// Lets the members probe each other directly, and explains the losses. This takes 5 to 12 s. Calls that
-    /// overlap share one test.
+    /// overlap share one test. A node that cannot join gets a result, too, which is
+    /// [incomplete](Reachability::incomplete).
     ///
     /// # Errors
     /// If the node is a client, runs in an overlay, or stops.
@@ -54,6 +56,13 @@ impl Cluster {
             Ok(receiver)
         });
         starting.await?.await.or(Err(ServiceError::Closed))
+    }
+
+    /// Why the node does not reach its whole cluster at the moment, for the agent's status.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn incompleteness(&self) -> Option<Incomplete> {
+        incompleteness(&self.shared.lock().endpoint)
     }
 
     /// The result of this node's latest test, for the agent's status page.

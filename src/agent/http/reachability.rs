@@ -21,6 +21,6 @@ impl Exchange {
             )
         };
         let latest = self.service.cluster.latest_reachability().ok_or_else(untested)?;
-        Ok(json(&Reachability::from(&*latest)))
+        Ok(json(&Reachability::new(&latest, self.service.cluster.connections())))
     }
 }

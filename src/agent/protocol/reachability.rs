@@ -1,17 +1,23 @@
 //! The JSON result of a test of which members reach each other.
 
+mod conclusion;
+#[cfg(test)]
+mod tests;
+
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 
 use super::selection::Named;
+use super::status::explain;
+use crate::cluster::Connections;
 use crate::cluster::reachability::{self, Fault, Party};
-
-/// The most members that one sentence of the conclusion names.
-const NAMED: usize = 5;
 
 /// The JSON form of [`reachability::Reachability`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Reachability {
-    /// Whether no link has a fault, and no member is silent, has failed, or is busy with another test.
+    /// Whether no link has a fault, the result is not `incomplete`, and no member is silent, has failed,
+    /// or is busy with another test.
     pub healthy: bool,
     /// The whole result in sentences, beginning with the gravest fault.
     pub conclusion: Vec<String>,
@@ -25,6 +31,15 @@ pub struct Reachability {
     pub unsampled: u32,
     /// When the test began, in milliseconds since 1970.
     pub started: u64,
+    /// Why the node does not reach its whole cluster, as in its status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
+    /// The members that the node remembers, although they are not on its member list.
+    #[serde(default)]
+    pub absent: Vec<Named>,
+    /// The seeds that have not answered, and are no known members.
+    #[serde(default)]
+    pub silent_seeds: Vec<SocketAddr>,
 }
 
 /// The JSON form of [`reachability::Finding`].
@@ -67,43 +82,43 @@ pub struct Untested {
     pub reason: String,
 }
 
-/// Each reason why a member has no result, with its name and its advice.
-const REASONS: [(reachability::Untested, &str, &str, &str); 4] = {
+/// Each reason why a member has no result, with its name.
+const REASONS: [(reachability::Untested, &str); 4] = {
     use reachability::Untested::{Busy, Failed, Silent, Unsupported};
-    [
-        (Silent, "silent", "no answer from", "check the process, its host and its firewall"),
-        (
-            Failed,
-            "failed",
-            "listed as failed, and silent:",
-            "restart each such member, or run `rumormill members forget --failed`",
-        ),
-        (Busy, "busy", "not tested, because another test is running:", "try again in ten seconds"),
-        (
-            Unsupported,
-            "earlier_release",
-            "not tested, because of an earlier release:",
-            "upgrade to test",
-        ),
-    ]
+    [(Silent, "silent"), (Failed, "failed"), (Busy, "busy"), (Unsupported, "earlier_release")]
 };
 
 impl From<&reachability::Reachability> for Reachability {
     fn from(result: &reachability::Reachability) -> Self {
+        Self::new(result, None)
+    }
+}
+
+impl Reachability {
+    /// Converts a result. Over TCP, the node's `connections` can tell why it cannot join.
+    pub(in crate::agent) fn new(
+        result: &reachability::Reachability,
+        connections: Option<Connections>,
+    ) -> Self {
         let row =
             |links: &Vec<_>| links.iter().map(|link| Option::map(*link, Link::from)).collect();
-        let untested = REASONS.iter().flat_map(|(why, reason, ..)| {
+        let untested = REASONS.iter().flat_map(|(why, reason)| {
             members(result, *why).map(|member| Untested { member, reason: (*reason).into() })
         });
+        let incomplete =
+            result.incomplete.map(|why| explain(why, connections, !result.absent.is_empty()));
         Self {
             healthy: result.is_healthy(),
-            conclusion: conclusion(result),
+            conclusion: conclusion::of(result, incomplete.clone()),
             findings: result.findings.iter().map(Finding::from).collect(),
             members: result.members.iter().map(Named::from).collect(),
             links: result.links.iter().map(row).collect(),
             untested: untested.collect(),
             unsampled: result.unsampled,
             started: result.started.as_millis() as u64,
+            incomplete,
+            absent: result.absent.iter().map(Named::from).collect(),
+            silent_seeds: result.silent_seeds.clone(),
         }
     }
 }
@@ -113,42 +128,6 @@ fn members(
     why: reachability::Untested,
 ) -> impl Iterator<Item = Named> {
     result.untested.iter().filter(move |it| it.1 == why).map(|(member, _)| member.into())
-}
-
-fn conclusion(result: &reachability::Reachability) -> Vec<String> {
-    let tested = result.members.len();
-    let mut sentences = Vec::from_iter(result.findings.iter().map(ToString::to_string));
-    for (why, _, title, advice) in REASONS {
-        let mut names = Vec::from_iter(members(result, why).map(|it| it.to_string()));
-        if names.len() > NAMED {
-            let others = names.split_off(NAMED - 1).len();
-            names.push(format!("and {others} others"));
-        }
-        sentences
-            .extend((!names.is_empty()).then(|| format!("{title} {}; {advice}", names.join(", "))));
-    }
-    if result.findings.is_empty() {
-        let unknown = result.links.iter().flatten().filter(|it| it.is_none()).count() - tested;
-        let verdict = match (tested, unknown) {
-            (0 | 1, _) if result.untested.is_empty() => "there is no link to test".into(),
-            (0 | 1, _) => "no link was tested".into(),
-            (_, 0) if result.untested.is_empty() && result.unsampled == 0 => {
-                format!("all {tested} members reach each other")
-            }
-            (_, 0) => format!("the {tested} tested members reach each other"),
-            _ => format!(
-                "no fault was found, but some of the {tested} members do not list each other yet"
-            ),
-        };
-        sentences.insert(if result.is_healthy() { 0 } else { sentences.len() }, verdict);
-    }
-    if result.unsampled > 0 {
-        sentences.push(format!(
-            "this was a sample, and left out {} members; run it again for another",
-            result.unsampled
-        ));
-    }
-    sentences
 }
 
 impl From<&reachability::Finding> for Finding {
@@ -188,29 +167,5 @@ impl From<reachability::Link> for Link {
             long_received,
             rtt_ms: rtt.map(|it| it.as_micros() as f64 / 1000.0),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::Reachability;
-    use crate::cluster::{Cluster, MemoryNetwork};
-
-    #[tokio::test(start_paused = true)]
-    async fn a_test_that_meets_another_is_no_success() -> Result<(), Box<dyn std::error::Error>> {
-        let network = MemoryNetwork::new(7);
-        let a = Cluster::builder().network(&network).join().await?;
-        let b = Cluster::builder().network(&network).seed(a.address()).join().await?;
-        let later = async {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            b.reachability().await
-        };
-        let (first, second) = tokio::join!(a.reachability(), later);
-        let [first, second] = [&first?, &second?].map(Reachability::from);
-        assert!(first.healthy && !second.healthy);
-        assert!(second.conclusion[0].contains("another test is running"), "{second:?}");
-        Ok(())
     }
 }

@@ -14,20 +14,21 @@ pub(super) fn remedy(cluster: &Cluster, why: Uncertainty) -> String {
     match why {
         Uncertainty::JustStarted => "wait longer with --within, start the node with --expected-size".into(),
         Uncertainty::NoMajority { .. } => {
-            "this may be a partition, so wait for the others; if they are gone for good, remove them with \
+            "this may be a partition, so check firewalls and wait for the others; if they are gone for good, remove them with \
              `rumormill members forget --failed --force` and lower any --expected-size"
                 .into()
         }
         Uncertainty::BelowExpectedSize { absent: 1.., .. } => format!(
-            "wait for the absent members: {}; if they are gone for good, remove them with \
+            "check firewalls, and wait for the absent members: {}; if they are gone for good, remove them with \
              `rumormill members forget --failed`",
             names(&cluster.absent_members())
         ),
         Uncertainty::BelowExpectedSize { .. } => {
-            "wait for the other members; if they are gone for good, lower any --expected-size and use \
-             `rumormill members forget` on those that `rumormill status` names as absent"
+            "check firewalls, and wait for the other members; if they are gone for good, lower any --expected-size \
+             and use `rumormill members forget` on those that `rumormill status` names as absent"
                 .into()
         }
+        Uncertainty::Isolated => "check firewalls, and wait for the other members".into(),
         _ => "wait for the other members".into(),
     }
 }

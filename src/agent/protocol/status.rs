@@ -10,6 +10,7 @@ use super::freshness::Staleness;
 use super::placement::Placement;
 use crate::cluster::hosting::{Exclusion, ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
+use crate::cluster::reachability::Incomplete;
 use crate::cluster::{self, MemberState, NotReady};
 use crate::node::Counters;
 
@@ -51,6 +52,10 @@ pub struct Status {
     /// The details of the obstacle, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// Why the node does not reach its whole cluster, and what to check. It is also set on a ready
+    /// node that misses expected or remembered members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<String>,
     /// Why the node has lost contact with its cluster, so that its map may lack recent writes.
     /// `None` while it has contact, and before the map's first synchronisation.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -122,17 +127,17 @@ pub struct Certificate {
 #[serde(rename_all = "lowercase")]
 pub enum Obstacle {
     #[error(
-        "no seed in --join answers; check that one runs with the same --label, key, --transport, TLS settings and --overlay, and its --advertise"
+        "no seed in --join answers; check firewalls first, and then that a seed runs with the same --label, key, --transport, TLS settings and --overlay, and with the right --advertise"
     )]
     Joining,
     #[error(
-        "the other members have failed; check that a seed runs, and the key, firewalls and routes"
+        "the other members have failed; check firewalls, routes, the key, and that a seed runs"
     )]
     Deserted,
-    #[error("no reply arrives from the other members; check the key, firewalls and routes")]
+    #[error("no reply arrives from the other members; check firewalls, routes and the key")]
     Silence,
     #[error(
-        "other nodes see this one at another address, and do not reach it at the one that it advertises; check --advertise"
+        "other nodes see this one at another address, and do not reach it at the one that it advertises; check --advertise, and this node's firewall"
     )]
     Unlisted,
 }
@@ -152,6 +157,51 @@ impl Obstacle {
             _ => None,
         }
     }
+
+    /// The obstacle and what to check, as a sentence. `has_absent` says whether the node misses members
+    /// that it remembers.
+    pub fn explain(self, connections: Option<cluster::Connections>, has_absent: bool) -> String {
+        let is_one_way = connections.is_some_and(|it| it.outgoing > 0 && it.incoming == 0);
+        match self {
+            Self::Joining if is_one_way => {
+                "no member connects back; check this node's firewall, --advertise, --label and key".into()
+            }
+            Self::Joining if has_absent => {
+                "no seed answers, nor a member that it knew before its restart; check firewalls, and that they run".into()
+            }
+            _ => format!("{self}; the log of the node may have details"),
+        }
+    }
+}
+
+/// Whether the problem's own text says more than its [`Obstacle`] does.
+pub(in crate::agent) fn has_details(problem: &NotReady) -> bool {
+    matches!(
+        problem,
+        NotReady::Mismatch(..)
+            | NotReady::PartialMismatch(..)
+            | NotReady::SeedNotJoined
+            | NotReady::SeedLeadsBack(_)
+            | NotReady::SeedElsewhere(_)
+            | NotReady::AddressLost(_)
+            | NotReady::Founding
+            | NotReady::StoreFailed
+            | NotReady::ProtocolStopped
+            | NotReady::InvalidCertificate
+    )
+}
+
+/// Explains why a node does not reach its whole cluster, in the words of `rumormill status`.
+pub(in crate::agent) fn explain(
+    why: Incomplete,
+    connections: Option<cluster::Connections>,
+    has_absent: bool,
+) -> String {
+    let obstacle = match why {
+        Incomplete::NotReady(problem) if !has_details(&problem) => Obstacle::of(problem),
+        _ => None,
+    };
+    obstacle.map_or_else(|| why.to_string(), |it| it.explain(connections, has_absent))
 }
 
 /// A member of the cluster.

@@ -25,7 +25,8 @@ const SHOWN: usize = 10;
 /// All members probe each other for four seconds, and the conclusion names the links that are blocked, lose datagrams, or drop long
 /// ones. In a cluster of over 64 members, each run tests a sample. A matrix follows for up to ten members.
 ///
-/// Exit codes: 0 no fault was found; 1 a link has a fault, or a member is silent or busy with another test; 2 an error.
+/// Exit codes: 0 no fault was found; 1 a link has a fault, a member is silent or busy with another test, or the node cannot join or
+/// misses members; 2 an error.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]

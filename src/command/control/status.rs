@@ -58,6 +58,7 @@ struct Shown {
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
+    incomplete: Option<String>,
     cut_off: Option<String>,
     stale: Option<Staleness>,
     #[serde(default)]
@@ -125,19 +126,21 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             None => "",
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
-        let is_one_way = shown.connections.is_some_and(|it| it.outgoing > 0 && it.incoming == 0);
         if let Some(reason) = &shown.reason {
             output.say(format_args!("reason: {reason}"));
-        } else if shown.obstacle == Some(Obstacle::Joining) && is_one_way {
-            output.say("reason: no member connects back; check this node's firewall, --advertise, --label and key");
-        } else if shown.obstacle == Some(Obstacle::Joining) && !shown.absent.is_empty() {
-            output.say("reason: no seed answers, nor a member that it knew before its restart");
         } else if let Some(obstacle) = shown.obstacle {
-            output.say(format_args!("reason: {obstacle}; the log of the node may have details"));
+            let reason = obstacle.explain(shown.connections, !shown.absent.is_empty());
+            output.say(format_args!("reason: {reason}"));
         } else if let Some(cause) = &shown.cut_off {
             output.say(format_args!("warning: the node may be cut off: {cause}"));
         } else if let Some(stale) = &shown.stale {
             output.say(format_args!("warning: answers may be stale: {}", stale.reason));
+        }
+        if let Some(reason) = &shown.incomplete
+            && shown.obstacle.is_none()
+            && shown.incomplete != shown.reason
+        {
+            output.say(format_args!("warning: {reason}"));
         }
         if shown.loses_probes {
             output.say("warning: this node loses many of its probes; check its host and network, or run `rumormill reachability`");
@@ -154,6 +157,11 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         shown.crl_warning.iter().for_each(|it| output.say(format_args!("warning: {it}")));
         shown.certificates.http.iter().flat_map(https).for_each(|line| output.say(line));
         output.say(format_args!("members: {}", members(&shown.members)));
+        // An overlay has no incarnation numbers, and no test of reachability.
+        let is_testable = |it: &Member| it.state == State::Failed && it.incarnation.is_some();
+        if shown.ready && shown.members.iter().any(is_testable) {
+            output.say("a failed member may be behind a firewall; `rumormill reachability` tests the links");
+        }
         zones(&shown).into_iter().for_each(|line| output.say(line));
         absent(&shown).for_each(|line| output.say(line));
         if !shown.without_forward_secrecy.is_empty() {
@@ -245,9 +253,9 @@ fn absent(shown: &Shown) -> impl Iterator<Item = String> {
     let advice = match (shown.obstacle, &shown.reason) {
         (Some(_), Some(_)) => "they may be running",
         (Some(_), None) => {
-            "start them with this node's key, --transport and TLS settings, or remove them with `rumormill members forget`"
+            "check firewalls, start them with this node's key, --transport and TLS settings, or remove them with `rumormill members forget`"
         }
-        _ => "start them, or remove them with `rumormill members forget`",
+        _ => "check firewalls, start them, or remove them with `rumormill members forget`",
     };
     [("absent since the restart", others), ("absent, with their addresses in use", displaced)]
         .into_iter()

@@ -89,9 +89,9 @@ fn advise_on_failure(members: &[String]) -> String {
     match members {
         [] => String::new(),
         [only] => {
-            format!("; restart it, or run `rumormill members forget {}`", quoted(address(only)))
+            format!("; check its firewall, restart it, or run `rumormill members forget {}`", quoted(address(only)))
         }
-        _ => "; restart them, or run `rumormill members forget ADDRESS` for each".into(),
+        _ => "; check their firewalls, restart them, or run `rumormill members forget ADDRESS` for each".into(),
     }
 }
 
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(
             explain(26, &[("26", State::Failed), ("27", State::Left), ("28", State::Left)]),
             "; 27, 28 have left; 29 has restarted or is no longer listed; 26 has failed; \
-             restart it, or run `rumormill members forget 26`"
+             check its firewall, restart it, or run `rumormill members forget 26`"
         );
     }
 

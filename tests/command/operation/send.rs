@@ -55,7 +55,10 @@ fn the_members_that_have_a_message_are_counted_and_the_silent_ones_are_named() {
     for missed in [local, guest].map(crate::process::Running::finish) {
         assert!(missed.code == Some(1) && missed.out.starts_with("1 of 2 members"), "{missed:?}");
         assert!(missed.out.contains(&format!("silent: {at_b} (db-1)")), "{missed:?}");
-        assert!(missed.out.contains("(db-1) has failed; restart it"), "{missed:?}");
+        assert!(
+            missed.out.contains("(db-1) has failed; check its firewall, restart it"),
+            "{missed:?}"
+        );
         assert!(missed.out.contains(&format!("`rumormill members forget {at_b}`")), "{missed:?}");
     }
     for way in ["--node", "--via"] {

@@ -2,6 +2,7 @@
 //! If the node is not ready, [`NotReady`] gives the reason.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
@@ -38,11 +39,13 @@ const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
 pub enum NotReady {
     /// No seed has answered yet. In an overlay (a cluster without a full member list), this can
     /// also mean that all neighbours have left.
-    #[error("no seed answers; check that one runs with the same label, key and transport")]
+    #[error(
+        "no seed answers; check firewalls, and that a seed runs with the same label, key and transport"
+    )]
     Joining,
     /// The seeds that answer have not joined a cluster themselves.
     #[error(
-        "the seed has not joined its cluster; unless it has just started, check that its own seeds run"
+        "the seed has not joined its cluster; unless it has just started, check firewalls, and that its own seeds run"
     )]
     SeedNotJoined,
     /// The seed of a client has [just started](crate::cluster::Uncertainty::JustStarted), so its member list
@@ -56,14 +59,16 @@ pub enum NotReady {
     #[error("the setting `{}` differs from that of the seed: {}", .1.setting(), .1.describe(*.0))]
     Mismatch(SocketAddr, Mismatch),
     /// All other members have failed.
-    #[error("the other members have failed; check the seeds, the key, firewalls and routes")]
+    #[error("the other members have failed; check firewalls, routes, the seeds and the key")]
     Isolated,
     /// No member has replied for 16 probe intervals.
-    #[error("no reply arrives from the other members; check the key, firewalls and routes")]
+    #[error("no reply arrives from the other members; check firewalls, routes and the key")]
     Silence,
     /// The other members cannot add this node to their lists, since they do not reach it at its
     /// advertised address.
-    #[error("other nodes see this one at another address; check the address that it advertises")]
+    #[error(
+        "other nodes see this one at another address; check its firewall, and the address that it advertises"
+    )]
     Unlisted,
     /// The host no longer has this address of the node.
     #[error(
@@ -109,7 +114,7 @@ pub enum NotReady {
     /// A node answers at the address of a seed, but has not answered at this address, which it
     /// advertises.
     #[error(
-        "the node behind a seed advertises {0}, and has not answered at that address; check its route, and that this node can use its family, IPv4 or IPv6"
+        "the node behind a seed advertises {0}, and has not answered at that address; check its firewall and its route, and that this node can use its family, IPv4 or IPv6"
     )]
     SeedElsewhere(SocketAddr),
 }
@@ -271,6 +276,19 @@ impl LifecycleView<'_> {
         {
             events.warn(Warning::SilentSeed(seed.address()));
         }
+    }
+
+    /// The seeds at which no node has answered, without the addresses of known members.
+    pub(crate) fn silent_seeds(self) -> Vec<SocketAddr> {
+        let Self { view, machine, connectivity } = self;
+        let mut known = view.members();
+        known.extend(self.unlisted(&known));
+        let is_silent = |seed: &SocketPeer| {
+            machine.seeds.backend(seed).is_none()
+                && !connectivity.mismatches.contains_key(&seed.to_contact())
+                && !known.iter().any(|it| it.id.shares_place_with(seed))
+        };
+        machine.seeds.others().filter(is_silent).map(|seed| seed.address()).collect()
     }
 
     /// Why a virtual seed has not led to another member. `None` if it has, or is not virtual.

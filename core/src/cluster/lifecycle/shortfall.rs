@@ -12,7 +12,8 @@ use alloc::collections::BTreeSet;
 use core::net::SocketAddr;
 
 use super::LifecycleView;
-use crate::cluster::{Member, MemberState};
+use super::counts::Counts;
+use crate::cluster::{Member, MemberState, Uncertainty};
 
 /// The shortfall as of one member list. Members are given by address, so that a restart changes
 /// nothing.
@@ -43,5 +44,24 @@ impl Shortfall {
     /// The size of the cluster without the members that have left.
     pub(super) fn remaining_size(&self) -> usize {
         self.counted.len() + self.unaccounted.unwrap_or(0) as usize
+    }
+}
+
+impl LifecycleView<'_> {
+    /// Reports the absent members, or else the expected members that are unaccounted for.
+    pub(crate) fn missing_members(self) -> Option<Uncertainty> {
+        self.view.list()?;
+        let members = self.view.members();
+        let Counts { known, absent, expected, .. } = self.count(&members);
+        if absent > 0 && known + absent >= expected {
+            return Some(Uncertainty::BelowExpectedSize {
+                known,
+                expected: known + absent,
+                absent,
+            });
+        }
+        let unaccounted = self.connectivity.shortfall.updated(self, &members).unaccounted;
+        let is_short = absent > 0 || unaccounted.is_some_and(|it| it > 0);
+        is_short.then_some(Uncertainty::BelowExpectedSize { known, expected, absent: 0 })
     }
 }

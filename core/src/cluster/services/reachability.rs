@@ -20,6 +20,7 @@
 
 mod asking;
 mod diagnosis;
+mod incomplete;
 mod probing;
 mod result;
 
@@ -31,6 +32,7 @@ use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
 use self::asking::Asking;
+pub use self::incomplete::Incomplete;
 use self::probing::Prober;
 pub use self::result::{Fault, Finding, Link, Party, Reachability, Untested};
 use super::Service;
@@ -129,7 +131,7 @@ impl Service for ReachabilityService {
             self.send(cx, to, test, request);
         }
         if let Some(asking) = self.asking.take_if(|it| it.is_over()) {
-            cx.events.push(Event::Reachability(Box::new(asking.into_result(cx.view))));
+            cx.events.push(Event::Reachability(Box::new(asking.into_result(cx.lifecycle))));
         }
     }
 }

@@ -37,8 +37,8 @@ impl Client {
             trust(client::builder(&config, via, key_file, transport)?.join_timeout(timeout));
         let advice = |via| {
             format!(
-                "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label, \
-                 --key-file, --transport and the TLS settings; nodes that are still joining, or run with --overlay, \
+                "no node of the cluster `{}` has sent its member list from {via} within {}; check firewalls, --via, \
+                 --label, --key-file, --transport and the TLS settings; nodes that are still joining, or run with --overlay, \
                  have no list",
                 printable(&config.label),
                 seconds(timeout.as_secs_f64())

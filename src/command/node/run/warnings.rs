@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use rumormill::cluster::{Cluster, NotReady, Warning};
 use rumormill::driver::Mismatch;
 
-use crate::command::support::output::log_warn;
+use crate::command::support::output::{log_warn, printable};
 
 /// The log target under which the library reports the same warnings.
 pub(super) const TARGET: &str = "rumormill_tokio::cluster::warning";
@@ -76,9 +76,10 @@ fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
     let name = cluster.resolved_seeds().into_iter().find(|(_, found)| found.contains(&seed));
     let name = name.map(|(name, _)| format!("{name}, which is ")).unwrap_or_default();
     format!(
-        "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that it runs{how}, with the \
-         same --label, the same key, the same --transport and TLS settings, and no other address in --advertise. \
-         This node keeps trying",
-        config.label
+        "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that firewalls let \
+         {seed} and {} reach each other, and that the seed runs{how}, with the same --label, the same key, the same \
+         --transport and TLS settings, and no other address in --advertise. This node keeps trying",
+        printable(&config.label),
+        cluster.address()
     )
 }

@@ -9,8 +9,9 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::SliceRandom;
 
 use super::probing::{LONG, PROBING, SHORT};
-use super::{Link, Reachability, Untested, Via, diagnosis};
+use super::{Incomplete, Link, Reachability, Untested, Via, diagnosis};
 use crate::SocketPeer;
+use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Capability, Member, MemberState};
 use crate::transport::frame::reachability::{Control, MAX_PARTICIPANTS, Tally, TestId};
@@ -147,7 +148,8 @@ impl Asking {
         }
     }
 
-    pub(super) fn into_result(self, view: &NodeView) -> Reachability {
+    pub(super) fn into_result(self, lifecycle: LifecycleView<'_>) -> Reachability {
+        let view = lifecycle.view;
         let mut untested =
             Vec::from_iter(self.unsupported.into_iter().map(|it| (it, Untested::Unsupported)));
         let mut members = Vec::new();
@@ -178,6 +180,9 @@ impl Asking {
             untested,
             unsampled: self.unsampled,
             started: self.started,
+            incomplete: Incomplete::of(lifecycle),
+            absent: lifecycle.absent(&view.members()),
+            silent_seeds: lifecycle.silent_seeds(),
         }
     }
 

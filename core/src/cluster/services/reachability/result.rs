@@ -3,8 +3,10 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
+use core::net::SocketAddr;
 use core::time::Duration;
 
+use super::Incomplete;
 use crate::cluster::Member;
 use crate::util::text::printable;
 
@@ -25,6 +27,13 @@ pub struct Reachability {
     pub unsampled: u32,
     /// When the test began, as the time since 1970.
     pub started: Duration,
+    /// Why the node does not reach its whole cluster, as far as it knows without probing.
+    pub incomplete: Option<Incomplete>,
+    /// The [absent members](crate::cluster::Endpoint::absent_members). They are not on the member
+    /// list, so the test does not ask them.
+    pub absent: Vec<Member>,
+    /// The seeds that have not answered, and are no known members. They are no fault by themselves.
+    pub silent_seeds: Vec<SocketAddr>,
 }
 
 /// The probes from one member to another.
@@ -97,11 +106,23 @@ pub enum Party {
 }
 
 impl Reachability {
-    /// Whether no link has a fault, and no member is silent, has failed, or is busy with another test.
+    /// Whether no link has a fault, the result is not [incomplete](Self::incomplete), and no member is
+    /// silent, has failed, or is busy with another test.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         let is_missing = |(_, why): &(_, _)| *why != Untested::Unsupported;
-        self.findings.is_empty() && !self.untested.iter().any(is_missing)
+        self.findings.is_empty()
+            && self.incomplete.is_none()
+            && !self.untested.iter().any(is_missing)
+    }
+
+    /// Whether the node has asked other members, and none has answered. The fault then probably lies
+    /// with the node's own link or firewall.
+    #[must_use]
+    pub fn reaches_nobody(&self) -> bool {
+        let has = |reason| self.untested.iter().any(|(_, why)| *why == reason);
+        let has_answer = self.members.len() > 1 || has(Untested::Busy);
+        !has_answer && (has(Untested::Silent) || has(Untested::Failed))
     }
 }
 
