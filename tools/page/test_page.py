@@ -15,7 +15,7 @@ import unittest
 from pathlib import Path
 from typing import IO
 
-from playwright.sync_api import Page, expect
+from playwright.sync_api import Page, Route, expect
 
 from browser import chromium
 
@@ -139,6 +139,26 @@ class PageTest(unittest.TestCase):
         self.page.press("#token", "Enter")
         self.shows("#conclusion", "all 2 members reach each other")
         expect(self.page.locator("#matrix .good")).to_have_count(2)
+
+    def test_the_headline_warns_while_a_failed_test_is_shown(self) -> None:
+        self.start("--join", self.first.address)
+        self.page.goto(self.first.site)
+        self.shows("#health", "All 2 members are alive")
+        test = (PROGRAM, "reachability", f"--node={self.first.address}")
+
+        def block_a_link(route: Route) -> None:
+            blocked = {"healthy": False, "conclusion": ["nothing from b reaches c"]}
+            route.fulfill(json=route.fetch().json() | blocked)
+
+        self.page.route("**/reachability", block_a_link)
+        subprocess.run(test, check=True, capture_output=True)
+        self.shows("#health", "The latest test of the links has failed")
+        self.shows("#advice", "nothing from b reaches c")
+        expect(self.page.locator("body")).to_have_attribute("data-health", "warn")
+
+        self.page.unroute("**/reachability")
+        subprocess.run(test, check=True, capture_output=True)
+        self.shows("#health", "All 2 members are alive")
 
     def test_a_node_that_misses_members_points_to_the_firewall(self) -> None:
         closed = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
