@@ -46,7 +46,7 @@ pub use event::queue::EventQueue;
 pub use event::{Event, Warning};
 pub use lifecycle::{ForgetError, NotReady, Stale};
 pub use member::{Links, Member, MemberState};
-pub use metrics::Metrics;
+pub use metrics::{ConfirmationCounts, Metrics};
 pub use requirement::{All, Recipients, Requirement, tag};
 pub use services::broadcast::{RecentMessage, SendError, Unconfirmed};
 pub use services::error::ServiceError;

@@ -254,7 +254,10 @@ impl Cluster {
     /// The current counters.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
-        self.shared.lock().endpoint.metrics()
+        let state = self.shared.lock();
+        let mut metrics = state.endpoint.metrics();
+        metrics.confirmations.refused = state.refused_confirmations;
+        metrics
     }
 
     /// The last 20 messages that this node has sent or received, the latest first.

@@ -251,6 +251,7 @@ impl Service {
                 slow_clients: SLOW_CLIENTS.load(Relaxed),
                 refused_clients: REFUSED_CLIENTS.load(Relaxed),
             },
+            confirmations: metrics.confirmations,
             refused: metrics.refused,
             counters: metrics.counters,
         }

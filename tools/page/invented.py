@@ -66,6 +66,7 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
         "totals": dict.fromkeys(
             ("sent", "unconfirmed", "delivered", "missed", "turned_away", "separations",
              "slow_clients", "refused_clients"), 0),
+        "confirmations": dict.fromkeys(("met", "missed", "open", "refused"), 0),
         "absent": [],
         "map": {"keys": len(KEYS), "bytes": 4_321, "capacity": 512 << 20, "changes": 3,
                 "synchronized": more.get("ready", True), "full": False, "durable": True},

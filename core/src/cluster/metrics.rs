@@ -5,7 +5,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::endpoint::mechanisms::Mechanisms;
 use super::view::NodeView;
@@ -115,8 +115,25 @@ pub struct Metrics {
     /// The ages of other nodes' writes to the map when they arrive, without the first copy of the map. An age
     /// compares two clocks, so it includes their offset, and is at least zero.
     pub write_ages: Histogram,
+    /// The confirmations of this node's broadcasts, writes and publications, by outcome.
+    pub confirmations: ConfirmationCounts,
     #[serde(skip)]
     pub(crate) mechanisms: Mechanisms,
+}
+
+/// How many confirmations have ended in each way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ConfirmationCounts {
+    /// Confirmations that ended as [`Outcome::Met`].
+    pub met: u64,
+    /// Confirmations that ended as [`Outcome::Missed`].
+    pub missed: u64,
+    /// Confirmations that ended as [`Outcome::Open`].
+    pub open: u64,
+    /// Confirmed calls that ended with an error, so that nothing was sent. Only `Cluster` counts them:
+    /// an [`Endpoint`](super::Endpoint) cannot tell whether its caller will retry.
+    pub refused: u64,
 }
 
 impl Metrics {
@@ -144,8 +161,13 @@ impl Metrics {
     }
 
     pub(super) fn on_outcome(&mut self, outcome: &Outcome<SocketPeer>, elapsed: Duration) {
-        if let Outcome::Met(_) = outcome {
-            self.confirmation_times.record(elapsed);
+        match outcome {
+            Outcome::Met(_) => {
+                self.confirmations.met += 1;
+                self.confirmation_times.record(elapsed);
+            }
+            Outcome::Missed(_) => self.confirmations.missed += 1,
+            Outcome::Open(_) => self.confirmations.open += 1,
         }
     }
 

@@ -104,6 +104,12 @@ impl Cluster {
         state.endpoint.check_members(requirement)
     }
 
+    /// Counts a confirmation that the agent has refused without making the call.
+    #[doc(hidden)]
+    pub fn count_refusal(&self) {
+        self.shared.count_refusal();
+    }
+
     /// Reports that the application has processed this message, for senders that [require it](ConfirmedSend::processed).
     ///
     /// Acknowledge a sender's messages in order. A skipped message counts as never processed.
@@ -218,7 +224,8 @@ impl ConfirmedSend {
                 progress.await;
             }
         };
-        cluster.shared.runtime.timeout(limit, sending).await.unwrap_or(Err(last_error))
+        let result = cluster.shared.runtime.timeout(limit, sending).await;
+        result.unwrap_or(Err(last_error)).inspect_err(|_| cluster.shared.count_refusal())
     }
 }
 

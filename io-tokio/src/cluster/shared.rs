@@ -88,6 +88,8 @@ pub(crate) struct State {
     /// The key operations that a caller waits for, each with its final event once there is one.
     pub(super) key_operations: BTreeMap<OperationId, Option<Event>>,
     pub(super) catalogue_metrics: QueryCounters,
+    /// The confirmed calls that have ended with an error.
+    pub(super) refused_confirmations: u64,
     pub(super) seeds: Seeds,
     /// A commit of durable protocol state that is waiting to be written to disk.
     pub(crate) protocol_commit: Option<ProtocolCommit>,
@@ -135,6 +137,7 @@ impl Shared {
                 workers: BTreeMap::new(),
                 key_operations: BTreeMap::new(),
                 catalogue_metrics: QueryCounters::default(),
+                refused_confirmations: 0,
                 seeds: Seeds::default(),
                 protocol_commit: None,
             }),
@@ -277,7 +280,11 @@ impl Shared {
             self.read_clock(state, now);
             attempt(state, now, &requirement)
         });
-        retrying.await
+        retrying.await.inspect_err(|_| self.count_refusal())
+    }
+
+    pub(super) fn count_refusal(&self) {
+        self.lock().refused_confirmations += 1;
     }
 
     pub(super) fn closed(&self) -> impl Future<Output = ()> + Send + use<> {

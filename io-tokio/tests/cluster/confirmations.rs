@@ -185,3 +185,31 @@ async fn a_message_does_not_ask_the_recipients_of_one_from_before_a_restart() ->
     assert!(matches!(a.send("again").await?, Outcome::Met(_)));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn each_confirmation_is_counted_once_by_its_outcome() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b, c] = cluster(&network).await?;
+    let _subscriptions = [b.subscribe("t").await?, c.subscribe("t").await?];
+    let confirm_each_kind = async |requirement: Requirement| {
+        let _counted = a.send("x").require(requirement.clone()).await;
+        let _counted = a.map().put("k", "x").require(requirement.clone()).await;
+        let _counted = a.publish("t", "x").require(requirement).await;
+        let counts = a.metrics().confirmations;
+        [counts.met, counts.open, counts.missed, counts.refused]
+    };
+    assert_eq!(confirm_each_kind(Requirement::default()).await, [3, 0, 0, 0]);
+
+    c.abort().await;
+    let mut brief = Requirement::default();
+    brief.timeout = millis(300);
+    assert_eq!(confirm_each_kind(brief).await, [3, 3, 0, 0]);
+    let has_failed = |node: &Cluster| a.member(node.id()).is_some_and(|it| !it.is_live());
+    until(|| has_failed(&c)).await;
+    assert_eq!(confirm_each_kind(Requirement::default()).await, [3, 3, 3, 0]);
+
+    b.abort().await;
+    until(|| has_failed(&b)).await;
+    assert_eq!(confirm_each_kind(Recipients::live().into()).await, [3, 3, 3, 3]);
+    Ok(())
+}

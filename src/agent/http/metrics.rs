@@ -12,7 +12,7 @@ use crate::agent::protocol::status::{
 use crate::agent::protocol::text::escape;
 use crate::agent::service::Service;
 use crate::cluster::map::MapStatus;
-use crate::cluster::{Cluster, Connections, Histogram, Metrics};
+use crate::cluster::{Cluster, ConfirmationCounts, Connections, Histogram, Metrics};
 use crate::driver::Counters;
 
 /// The `Content-Type` of the text that [`render_metrics`] returns.
@@ -179,6 +179,7 @@ pub(super) fn of(service: &Service) -> String {
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     status.connections.inspect(|it| connections(&mut text, it));
     probes(&mut text, status);
+    confirmations(&mut text, status.confirmations);
     delays(&mut text, &service.cluster.metrics());
     map(&mut text, &status.map);
     certificates(&mut text, status);
@@ -201,6 +202,16 @@ fn probes(text: &mut Text, status: &Status) {
     text.counter("probes", "Probes of the failure detector.", status.totals.probes);
     let help = "Probes that their target did not answer directly.";
     text.counter("unanswered_probes", help, status.totals.unanswered_probes);
+}
+
+fn confirmations(text: &mut Text, counts: ConfirmationCounts) {
+    let ConfirmationCounts { met, missed, open, refused, .. } = counts;
+    let name = "rumormill_confirmations_total";
+    text.head(name, "counter", "Confirmed broadcasts, writes and publications, by outcome.");
+    for (outcome, count) in [("met", met), ("missed", missed), ("open", open), ("refused", refused)]
+    {
+        text.sample(name, &[("outcome", outcome)], count);
+    }
 }
 
 fn delays(text: &mut Text, metrics: &Metrics) {

@@ -127,10 +127,11 @@ impl Confirmation {
 
     /// Checks that the member list is complete enough to confirm a write now.
     pub fn check_members(&self, cluster: &Cluster) -> Result<(), WriteError> {
-        match self.at_least {
+        let checked = match self.at_least {
             Some(_) => Ok(()),
-            None => cluster.check_members(&self.requirement()).map_err(WriteError::Unconfirmable),
-        }
+            None => cluster.check_members(&self.requirement()),
+        };
+        checked.inspect_err(|_| cluster.count_refusal()).map_err(WriteError::Unconfirmable)
     }
 
     /// Makes a write, and waits for the outcome.

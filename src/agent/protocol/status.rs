@@ -93,6 +93,8 @@ pub struct Status {
     /// The latest messages.
     pub messages: Vec<Message>,
     pub totals: Totals,
+    /// The confirmations of broadcasts, writes and publications, by outcome.
+    pub confirmations: cluster::ConfirmationCounts,
     /// How often the protocols refused a message, by reason.
     pub refused: BTreeMap<String, u64>,
     pub counters: Counters,

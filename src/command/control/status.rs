@@ -14,7 +14,7 @@ use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::status::{
     Certificate, Certificates, Member, Obstacle, Protocol, Services, State, Totals, now,
 };
-use rumormill::cluster::Connections;
+use rumormill::cluster::{ConfirmationCounts, Connections};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -67,6 +67,8 @@ struct Shown {
     #[serde(default)]
     absent: Vec<Member>,
     totals: Totals,
+    #[serde(default)]
+    confirmations: ConfirmationCounts,
     connections: Option<Connections>,
     /// `None` if the node runs an earlier release, which has no map.
     map: Option<Map>,
@@ -181,6 +183,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say(format_args!("TCP connections: {incoming} incoming, {outgoing} outgoing; {failed} failed, {rejected} rejected"));
         }
         output.say(format_args!("messages: {}", messages(&shown.totals)));
+        confirmations(shown.confirmations).into_iter().for_each(|line| output.say(line));
         if let Some(status) = &shown.map {
             output.say(format_args!("map: {}", map(status)));
         }
@@ -396,6 +399,16 @@ fn participants(protocol: &Protocol, members: &[Member]) -> impl Iterator<Item =
     groups.into_iter().map(|(reason, names)| {
         let title = reason.map_or("neighbours".into(), |it| it.to_string());
         format!("  {title}: {}", if names.is_empty() { "none".into() } else { some_of(&names) })
+    })
+}
+
+/// A line with the outcomes of the confirmations, if any has not been met.
+fn confirmations(counts: ConfirmationCounts) -> Option<String> {
+    let ConfirmationCounts { met, missed, open, refused, .. } = counts;
+    let has_failures = missed + open + refused > 0;
+    let [met, missed, open, refused] = [met, missed, open, refused].map(count);
+    has_failures.then(|| {
+        format!("confirmations: {met} met, {missed} missed, {open} open, {refused} refused")
     })
 }
 
