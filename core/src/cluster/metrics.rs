@@ -20,7 +20,8 @@ use crate::transport::Transport;
 pub struct Metrics {
     /// Messages that this node has sent.
     pub sent: u64,
-    /// Sent messages that no other member has acknowledged yet.
+    /// Sent messages that no other member has acknowledged yet. A message does not count once its
+    /// confirmation has succeeded, as it does at once in a cluster of one.
     pub unconfirmed: u64,
     /// Messages of other nodes that arrived.
     pub delivered: u64,

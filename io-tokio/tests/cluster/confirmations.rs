@@ -213,3 +213,21 @@ async fn each_confirmation_is_counted_once_by_its_outcome() -> Result {
     assert_eq!(confirm_each_kind(Recipients::live().into()).await, [3, 3, 3, 3]);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_message_that_a_lone_node_has_confirmed_is_not_unconfirmed() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [alone] = cluster(&network).await?;
+    alone.broadcast("before").await?;
+    assert!(matches!(alone.send("confirmed").await?, Outcome::Met(_)));
+    alone.broadcast("after").await?;
+    assert_eq!(alone.metrics().unconfirmed, 2);
+
+    let joiner = node(&network).seed(alone.address()).join().await?;
+    until(|| joiner.metrics().delivered == 3 && alone.metrics().unconfirmed == 0).await;
+    joiner.abort().await;
+    alone.broadcast("lost").await?;
+    sleep(secs(1)).await;
+    assert_eq!(alone.metrics().unconfirmed, 1);
+    Ok(())
+}

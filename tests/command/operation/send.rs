@@ -136,3 +136,14 @@ fn lines_wait_for_room_after_any_number_of_confirmations() {
     receiver.wait_for_stdout("the last line");
     assert_eq!(receiver.end("TERM").out.matches("short").count(), LINES);
 }
+
+#[test]
+fn a_lone_node_does_not_call_a_confirmed_message_unsent() {
+    let nodes = Nodes::of("lone-confirmation");
+    let (node, _) = nodes.node(&["--expected-size=1"]);
+    assert_eq!(nodes.ask(&["send", "--all", "--within=60s", "hello"], "").code, Some(0));
+    let status = nodes.ask(&["status"], "").out;
+    assert!(status.contains("messages: 1 sent, 0 received\n"), "{status}");
+    let ended = node.end("TERM");
+    assert!(!ended.err.contains("not sent"), "{ended:?}");
+}

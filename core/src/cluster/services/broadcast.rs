@@ -64,6 +64,7 @@ pub(crate) struct Broadcast {
     /// identifies the message's confirmation.
     next: u64,
     confirming: Tracker,
+    confirmed_alone: flush::ConfirmedAlone,
     /// Whether [`reach`] has accepted the message that is being sent. Kept here between
     /// `begin_send` and `finish_send`.
     reply: Option<Result<Progress<SocketPeer>, SendError>>,
@@ -105,6 +106,7 @@ impl Broadcast {
         Self {
             next,
             confirming,
+            confirmed_alone: flush::ConfirmedAlone::default(),
             reply,
             processing,
             host,
@@ -264,7 +266,8 @@ impl Broadcast {
     pub(crate) fn report(&self, view: &NodeView, metrics: &mut Metrics) {
         let streams = view.streams().streams();
         metrics.sent = self.next;
-        metrics.unconfirmed = self.next - flush::first_uncopied(view);
+        let uncopied = self.next - flush::first_uncopied(view);
+        metrics.unconfirmed = uncopied.saturating_sub(self.confirmed_alone.count(view));
         metrics.stored_segments = streams.iter().map(|stream| stream.stored() as u64).sum();
         metrics.origins = streams.len() as u64;
         metrics.paused = self.backpressure.is_paused();
@@ -381,6 +384,9 @@ impl Broadcast {
         let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
         let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
         cx.metrics.on_outcome(&outcome, elapsed);
+        if let Outcome::Met(_) = outcome {
+            self.confirmed_alone.on_met(cx.view, sequence);
+        }
         cx.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
     }
 

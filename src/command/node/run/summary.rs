@@ -44,7 +44,9 @@ pub(super) fn print(
     }
     if metrics.unconfirmed > 0 {
         let lines = counted(metrics.unconfirmed as usize, "line", "lines");
-        log_warn(format_args!("not sent: no other node has confirmed the last {lines}"));
+        // A message that was confirmed in a cluster of one may have come after these lines.
+        let last = if metrics.confirmations.met == 0 { "the last " } else { "" };
+        log_warn(format_args!("not sent: no other node has confirmed {last}{lines}"));
     } else if let Err(unconfirmed) = flushed {
         log_warn(unconfirmed);
     }

@@ -38,6 +38,29 @@ impl fmt::Display for Unconfirmed {
     }
 }
 
+/// Counts the messages whose confirmation has succeeded although no other node is known to have them,
+/// as in a cluster of one.
+#[derive(Default)]
+pub(super) struct ConfirmedAlone {
+    count: u64,
+    /// The sequence number after the latest of these messages.
+    end: u64,
+}
+
+impl ConfirmedAlone {
+    pub(super) fn on_met(&mut self, view: &NodeView, sequence: u64) {
+        if sequence >= first_uncopied(view) {
+            self.count = self.count(view) + 1;
+            self.end = self.end.max(sequence + 1);
+        }
+    }
+
+    /// An upper bound while another node is copying these messages, and exact otherwise.
+    pub(super) fn count(&self, view: &NodeView) -> u64 {
+        self.count.min(self.end.saturating_sub(first_uncopied(view)))
+    }
+}
+
 /// Checks that all messages of this node are acknowledged. `sent` is the number of messages that it
 /// has sent.
 pub(super) fn check(lifecycle: LifecycleView<'_>, sent: u64) -> Result<(), Unconfirmed> {
