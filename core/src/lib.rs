@@ -172,6 +172,9 @@ pub mod unstable {
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;
     }
+    pub mod storage {
+        pub use crate::cluster::builder::check_cluster;
+    }
     pub mod text {
         pub use crate::util::text::*;
     }

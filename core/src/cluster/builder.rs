@@ -251,11 +251,8 @@ impl EndpointBuilder {
         } else if config.client && seeds.is_empty() {
             return Err(StartError::NoSeed);
         }
+        snapshot.as_ref().map_or(Ok(()), |it| check_cluster(it, config))?;
         *snapshot = snapshot.take().map(|it| it.adopt_from(config.adopt_data_from.as_deref()));
-        let stored_label = snapshot.as_ref().and_then(|snapshot| snapshot.label.clone());
-        if let Some(label) = stored_label.filter(|label| *label != config.label) {
-            return Err(StartError::OtherCluster(label));
-        }
         let members =
             predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
         let members = members.cloned().unwrap_or_default();
@@ -356,6 +353,16 @@ impl EndpointBuilder {
         let hosting = protocols.start(&view, rng_seed)?;
         let services = Services::new(&view, broadcast, map, hosting, rng_seed.rotate_left(52));
         Ok(Endpoint::new(view, host, lifecycle, transport, services))
+    }
+}
+
+/// Checks that a stored map belongs to the node's cluster, or to the cluster whose data it adopts.
+pub fn check_cluster(snapshot: &Snapshot, config: &Config) -> Result<(), StartError> {
+    match &snapshot.label {
+        Some(label) if *label != config.label && snapshot.label != config.adopt_data_from => {
+            Err(StartError::OtherCluster(label.clone()))
+        }
+        _ => Ok(()),
     }
 }
 

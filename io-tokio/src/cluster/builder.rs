@@ -11,6 +11,7 @@ use rumormill_core::cluster::{
 };
 use rumormill_core::driver::Mismatch;
 use rumormill_core::unstable::lifecycle;
+use rumormill_core::unstable::storage::check_cluster;
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Wire};
 use rumormill_core::{Bias, Durable, Protocol, SocketPeer};
 use tokio::task::spawn_blocking;
@@ -33,7 +34,7 @@ use crate::net::network::{Network, Socket};
 use crate::net::tcp::{Security, Tcp};
 use crate::net::udp::Udp;
 use crate::runtime::Runtime;
-use crate::storage::data_dir::{Store, StoreError};
+use crate::storage::data_dir::{Store, StoreError, inspect};
 use crate::{KeyFileError, KeyRing, SpawnError};
 
 /// How long `join` waits while this node is founding a new cluster, in probe intervals. This is the
@@ -424,6 +425,23 @@ impl ClusterBuilder {
         self.parsed_seeds()?;
         self.parsed_advertise()?;
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
+    }
+
+    /// Checks the [data directory](Self::data_dir) in the file system without starting a node. This
+    /// blocks while it reads the map. It changes nothing, and takes no lock.
+    ///
+    /// Returns an obstacle that may be gone when the node starts: a running node uses the directory, or
+    /// this user cannot create, read or write it.
+    ///
+    /// # Errors
+    /// If the directory is on a read-only file system, or its map is damaged or belongs to another cluster.
+    pub fn check_data_dir(&self) -> Result<Option<StoreError>, JoinError> {
+        let Some(directory) = &self.data_dir else { return Ok(None) };
+        let inspection = inspect(directory)?;
+        if let Some(snapshot) = &inspection.snapshot {
+            check_cluster(snapshot, &self.config)?;
+        }
+        Ok(inspection.obstacle)
     }
 
     /// The IP address that the node would advertise if it started now. It may have to resolve the seeds for that.

@@ -16,6 +16,7 @@ mod file;
 mod guard;
 mod header;
 mod identity;
+mod inspection;
 mod location;
 mod retry;
 
@@ -34,6 +35,7 @@ use self::contents::Contents;
 use self::directory::Directory;
 use self::disk::{Disk, Failure, Outcome};
 use self::file::Records;
+pub(crate) use self::inspection::inspect;
 use crate::cluster::shared::Shared;
 use crate::net::memory::MemoryDirectory;
 use crate::net::network::Network;

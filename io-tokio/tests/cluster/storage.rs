@@ -275,3 +275,29 @@ fn one_seed_gives_one_run_with_data_directories() -> Result {
     assert_eq!(run()?, run()?);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_check_refuses_only_a_directory_on_which_no_node_could_start() -> Result {
+    let (network, root) = (MemoryNetwork::new(1), tempdir()?);
+    let own = durable(&network, root.path(), 0);
+    let foreign = own.clone().config(config(|it| it.label = "staging".into()));
+    assert!(own.check_data_dir()?.is_none());
+    assert!(!root.path().join("n0").exists());
+
+    let running = own.clone().join().await?;
+    assert!(matches!(running.map().put("a", "1").stored().await?, Outcome::Met(_)));
+    #[cfg(unix)]
+    assert!(matches!(foreign.check_data_dir()?, Some(StoreError::InUse(_))));
+    running.leave().await?;
+
+    assert!(own.check_data_dir()?.is_none());
+    assert!(matches!(foreign.check_data_dir(), Err(JoinError::Start(StartError::OtherCluster(_)))));
+    let adopting = config(|it| {
+        it.label = "staging".into();
+        it.adopt_data_from = Some("rumormill".into());
+    });
+    assert!(foreign.config(adopting).check_data_dir()?.is_none());
+    fs::write(root.path().join("n0/map.redb"), "damaged")?;
+    assert!(matches!(own.check_data_dir(), Err(JoinError::Store(StoreError::Damaged { .. }))));
+    Ok(())
+}

@@ -32,6 +32,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use rumormill::agent::handlers::Handlers;
 use rumormill::cluster::Cluster;
+use rumormill::cluster::map::StoreError;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
@@ -92,6 +93,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         errors.note(addresses::check(&settings).await);
         errors.note(settings.operation.token());
         errors.conclude(()).map_err(naming_variables)?;
+        check_data_dir(&settings).map_err(naming_variables)?;
         if !settings.is_encrypted() {
             warn_of_missing_key(settings.bind);
         }
@@ -218,6 +220,20 @@ async fn serve(
     // changes from the other members.
     let stored = if moved.is_some() { Ok(()) } else { stored };
     saved.and(stored).and(reloading.outcome()).map(|()| moved)
+}
+
+/// For `--check-config`: fails if no user could start the node on its data directory.
+fn check_data_dir(settings: &Settings) -> Result<()> {
+    match settings.builder().check_data_dir().map_err(addresses::name_flag)? {
+        // This is the normal case before a reload.
+        Some(StoreError::InUse(path)) => log_info(format_args!(
+            "a running node uses the data directory {}, so its map was not checked",
+            path.display()
+        )),
+        Some(obstacle) => log_warn(format_args!("for this user: {:#}", anyhow!(obstacle))),
+        None => {}
+    }
+    Ok(())
 }
 
 /// Fails if a node that has stopped could not store its map.

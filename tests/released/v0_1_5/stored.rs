@@ -82,7 +82,8 @@ fn every_new_setting_is_read_from_a_key_and_from_a_variable() -> Result {
         let read = [None, Some(text)].map(|variable| {
             let mut check = command(&["run", "--config", file, "--check-config", "--json"]);
             check.envs(variable.map(|text| (format!("RUMORMILL_{}", key.to_uppercase()), text)));
-            check.current_dir(&folder);
+            // The stored map does not belong to `shop`, so the check would refuse it.
+            check.arg("--data-dir=empty").current_dir(&folder);
             Running::of(check).finish().json()[key].take()
         });
         assert_eq!(json!(read), values, "{key}");

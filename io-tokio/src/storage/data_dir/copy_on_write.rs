@@ -18,6 +18,7 @@ use crate::system::lock;
 pub(super) struct CopyOnWrite {
     file: Arc<FileBackend>,
     changes: Arc<Mutex<Changes>>,
+    takes_locks: bool,
 }
 
 #[derive(Debug)]
@@ -35,7 +36,16 @@ impl CopyOnWrite {
     pub(super) fn new(file: File) -> io::Result<Self> {
         let length = file.metadata()?.len();
         let changes = Mutex::new(Changes { length, shortest: length, writes: Vec::new() });
-        Ok(Self { file: Arc::new(FileBackend::new(file)), changes: Arc::new(changes) })
+        Ok(Self {
+            file: Arc::new(FileBackend::new(file)),
+            changes: Arc::new(changes),
+            takes_locks: true,
+        })
+    }
+
+    /// Takes no lock, so that a node can start on the file meanwhile. The reads may then be inconsistent.
+    pub(super) fn without_locks(self) -> Self {
+        Self { takes_locks: false, ..self }
     }
 }
 
@@ -92,11 +102,11 @@ impl StorageBackend for CopyOnWrite {
     /// Takes a shared lock instead of an exclusive one. This still detects a running node, but
     /// allows other readers and needs no write access.
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.try_lock_shared_range(start, end)
+        Ok(!self.takes_locks || self.file.try_lock_shared_range(start, end)?)
     }
 
     fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.unlock_range(start, end)
+        if self.takes_locks { self.file.unlock_range(start, end) } else { Ok(()) }
     }
 }
 
@@ -108,6 +118,16 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn without_locks_it_does_not_keep_a_writer_out() -> Result<(), Box<dyn std::error::Error>> {
+        let file = tempfile::NamedTempFile::new()?;
+        let reader = CopyOnWrite::new(file.reopen()?)?.without_locks();
+        let writer = FileBackend::new(file.reopen()?);
+        assert!(reader.try_lock_range(Bound::Unbounded, Bound::Unbounded)?);
+        assert!(writer.try_lock_range(Bound::Unbounded, Bound::Unbounded)?);
+        Ok(())
+    }
 
     proptest! {
         #[test]

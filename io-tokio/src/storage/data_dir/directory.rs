@@ -10,7 +10,7 @@ use super::identity::{FileInfo, Identity};
 use super::location::{self, Location};
 use crate::system;
 
-const LOCK: &str = "lock";
+pub(super) const LOCK: &str = "lock";
 
 /// A locked data directory. It is unlocked when the last clone is dropped.
 #[derive(Clone)]

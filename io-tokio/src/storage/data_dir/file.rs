@@ -173,8 +173,9 @@ impl Drop for RecordFile {
 
 /// Reads a file as a starting node would, but without modifying it. If redb has to repair the file
 /// after a crash, it does so only in memory.
-pub(super) fn read_unchanged(file: File) -> Result<Result<Snapshot, LoadError>, redb::Error> {
-    let file = CopyOnWrite::new(file)?;
+pub(super) fn read_unchanged(
+    file: CopyOnWrite,
+) -> Result<Result<Snapshot, LoadError>, redb::Error> {
     catch(|| {
         select_newest_commit(&file)?;
         read(&builder().create_with_backend(file)?, |it| Snapshot::load(it))

@@ -184,3 +184,26 @@ fn a_full_disk_is_not_read_again_and_again_and_its_recovery_is_logged() -> io::R
     assert!(nodes.replica(&["--data-dir", &copy.to_string_lossy()]).bytes("late") == binary());
     Ok(())
 }
+
+#[test]
+#[ignore = "needs Linux and root; `.ci/full slow` runs it"]
+fn checking_the_settings_refuses_a_read_only_disk_and_only_warns_of_other_obstacles() {
+    let disk = folder("kv-read-only");
+    // Mounts the disk in a private namespace, and checks without root's right to ignore permissions.
+    let check = |options: &str, path: &str| {
+        let script = format!(
+            r#"mount -t tmpfs -o {options} none "$1" &&
+                exec setpriv --bounding-set=-all "$0" run --check-config --data-dir "$1/{path}""#
+        );
+        let mut command = Command::new("unshare");
+        command.args(["--mount", "sh", "-c", &script, env!("CARGO_BIN_EXE_rumormill")]).arg(&disk);
+        Running::of(piped(command)).finish()
+    };
+    assert!(check("ro", "").error().contains("Read-only file system"));
+    for (options, path, cause) in
+        [("ro", "missing", "Read-only file system"), ("uid=1,mode=700", "", "Permission denied")]
+    {
+        let checked = check(options, path);
+        assert!(checked.code == Some(0) && checked.err.contains(cause), "{checked:?}");
+    }
+}

@@ -104,6 +104,29 @@ fn a_data_directory_that_cannot_be_used_is_refused_with_the_reason() {
     assert!(refusal(&["--data-dir", &directory]).contains("is damaged"));
 }
 
+#[test]
+fn checking_the_settings_reads_the_data_directory_without_changing_it() {
+    let nodes = Nodes::of("kv-check");
+    let directory = folder("kv-check-data").join("a");
+    let flag = format!("--data-dir={}", directory.display());
+    let check = |label| nodes.ask(&["run", "--check-config", &flag, "--label", label], "");
+    assert_eq!(check("shop").code, Some(0));
+    assert!(!directory.exists());
+
+    let mut node = nodes.replica(&[&flag, "--label=shop"]);
+    node.ok("put a 1 --stored");
+    let in_use = check("staging");
+    assert!(in_use.code == Some(0) && in_use.err.contains("a running node uses"), "{in_use:?}");
+
+    node.process.kill();
+    node.process.finish();
+    let contents = || fs::read(directory.join("map.redb")).expect("the node has written it");
+    let crashed = contents();
+    assert_eq!(check("shop").code, Some(0));
+    assert!(check("staging").error().contains("belongs to the cluster \"shop\""));
+    assert!(contents() == crashed);
+}
+
 /// A write that was confirmed as stored, and the members that did not count.
 struct Stored {
     key: String,
