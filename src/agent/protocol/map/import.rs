@@ -5,7 +5,7 @@
 
 mod warnings;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::Entry;
 use crate::cluster::map::InvalidEntry;
@@ -130,8 +130,12 @@ pub fn assignment(line: &str) -> Result<Entry, LineError> {
     Ok(Entry::new(key, value.to_owned())?)
 }
 
-/// Checks that the entries fit into a map of which `used` bytes are taken. Sorts the entries that
-/// shrink the map to the front, so that no intermediate state overflows.
+/// Checks that the entries fit into a map of which `used` bytes are taken, and puts them in the
+/// order in which to write them.
+///
+/// The keys that do not grow come first, so that no intermediate state overflows. Both groups are
+/// sorted by key: a commit of scattered keys rewrites a page of the data directory's B-tree for each
+/// key. Entries with the same key keep their order.
 ///
 /// `held` returns the size of the map's current entry for a key.
 pub fn plan(
@@ -142,7 +146,13 @@ pub fn plan(
 ) -> Result<(), ImportError> {
     let (added, freed): (u64, u64) =
         (entries.iter().map(Entry::size).sum(), entries.iter().map(|it| held(it.key())).sum());
-    entries.sort_by_cached_key(|entry| entry.size() > held(entry.key()));
+    entries.sort_by(|a, b| a.key().cmp(b.key()));
+    let grows = |entry: &Entry| entry.size() > held(entry.key());
+    let by_key = entries.chunk_by(|a, b| a.key() == b.key());
+    let early = HashSet::<String>::from_iter(
+        by_key.filter(|it| !it.iter().any(grows)).map(|it| it[0].key().into()),
+    );
+    entries.sort_by_cached_key(|entry| !early.contains(entry.key()));
     let needed = (used + added).saturating_sub(freed);
     if needed > capacity.max(used) { Err(ImportError::Full { needed, capacity }) } else { Ok(()) }
 }
@@ -195,6 +205,20 @@ mod tests {
             let lines: Vec<_> = map.iter().map(|(key, value)| line((&key[..], &value[..]))).collect();
             let entries: Vec<_> = map.iter().map(|(key, value)| entry(key, value)).collect();
             prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?.0, entries);
+        }
+
+        #[test]
+        fn a_plan_has_two_sorted_runs_and_keeps_the_order_of_duplicates(
+            pairs in proptest::collection::vec(("[a-e]", "[a-z]{0,4}"), 0..12),
+        ) {
+            let given: Vec<_> = pairs.iter().map(|(key, value)| entry(key, value)).collect();
+            let mut planned = given.clone();
+            plan(&mut planned, 0, u64::MAX, |key| entry(key, "12").size())?;
+            prop_assert!(planned.chunk_by(|a, b| a.key() <= b.key()).count() <= 2);
+            for (key, _) in &pairs {
+                let has_key = |it: &&Entry| it.key() == key;
+                prop_assert!(planned.iter().filter(has_key).eq(given.iter().filter(has_key)));
+            }
         }
 
         #[test]
