@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 from threading import Semaphore
 from typing import Any
 
-from hosts import PATIENCE
+from hosts import PATIENCE, until
 from loopback import TOKEN, Agent
 
 # `check` installs the packages of npm into the virtual environment, too.
@@ -74,6 +74,7 @@ class Clients(unittest.TestCase):
         self.use_map(call)
         self.use_gauges(call)
         self.use_queries(call)
+        self.use_forgetting(call)
         self.use_streams(call)
         self.assertEqual(call.unused, set())
 
@@ -118,6 +119,14 @@ class Clients(unittest.TestCase):
             call("reply", query["id"], body=query["text"].encode())
             (reply,) = asked.result().replies
         self.assertEqual((reply.name, reply.answer, reply.text), ("a", "value", "hello"))
+
+    def use_forgetting(self, call: PythonClient) -> None:
+        crashed = Agent(self, "--name=b", f"--join={self.agent.address}")
+        until(lambda: len(call("list_members")) == 2, "b has joined")
+        crashed.process.kill()
+        until(lambda: any(it.state == "failed" for it in call("list_members")), "b has failed")
+        self.assertEqual(call("forget_member", "b")[0].name, "b")
+        self.assertEqual(call("forget_failed_members", failed=True), [])
 
     def use_streams(self, call: PythonClient) -> None:
         """A generated function returns a stream only when it ends, so this stops the agent."""

@@ -22,7 +22,9 @@ const UNCONFIRMED: [&str; 4] = ["ephemeral", "error", "skip_lagging", "ttl_ms"];
 pub(super) fn kind(route: Route, name: &str, head: &Parts, length: Option<u64>) -> Kind {
     use Route::*;
     let (class, name) = match route {
-        Live | Ready | Page | Metrics | Status | Members | Owners => return Kind::Immediate,
+        Live | Ready | Page | Metrics | Status | Members | Member | Owners => {
+            return Kind::Immediate;
+        }
         Updates | Events | Watch | Subscribe | Respond => return Kind::Stream,
         Messages => (Class::Broadcast, ""),
         Publish => (Class::Publication, name),

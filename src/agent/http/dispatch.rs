@@ -129,7 +129,9 @@ async fn dispatch(
             Ok(marked(json(&status), status.stale.as_ref()))
         }
         Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
+        Route::Members if head.method == Method::DELETE => exchange()?.forget_failed(),
         Route::Members => exchange()?.members(),
+        Route::Member => exchange()?.forget(&name),
         Route::Owners => exchange()?.owners(name),
         Route::Messages => exchange()?.broadcast(body).await,
         Route::Events => exchange()?.events(),

@@ -1,4 +1,4 @@
-//! The member list and the owners of keys over HTTP.
+//! The member list, forgetting members, and the owners of keys over HTTP.
 
 use std::net::SocketAddr;
 
@@ -8,9 +8,10 @@ use super::exchange::{Exchange, Failure};
 use super::query::BadUrl;
 use super::response::{Response, json, marked};
 use crate::agent::protocol::placement::Locate;
-use crate::agent::protocol::status::State;
+use crate::agent::protocol::status::{Member, State};
 use crate::agent::service::placement::NoOwner;
 use crate::cluster::placement::PlacementError;
+use crate::cluster::{self, ForgetError};
 
 impl Exchange {
     /// `GET /members`: the members with all of the given tags and one of the given states, sorted
@@ -35,6 +36,26 @@ impl Exchange {
         Ok(marked(json(&members), stale.as_ref()))
     }
 
+    /// `DELETE /members/NAME`: forgets the failed members with this name or address.
+    pub(super) fn forget(self, member: &str) -> Result<Response, Failure> {
+        self.query.finish()?;
+        Ok(forgotten(&self.service.cluster.forget(member)?))
+    }
+
+    /// `DELETE /members?failed`: forgets all failed members. The parameter is required, so that a URL
+    /// that has lost its name does not forget them all.
+    pub(super) fn forget_failed(mut self) -> Result<Response, Failure> {
+        let failed = self.query.flag("failed")?;
+        let force = self.query.flag("force")?;
+        self.query.finish()?;
+        if !failed {
+            return Err(Failure::invalid(
+                "use DELETE /members/NAME for one member, or DELETE /members?failed for all failed members",
+            ));
+        }
+        Ok(forgotten(&self.service.cluster.forget_failed(force)?))
+    }
+
     pub(super) fn owners(mut self, key: String) -> Result<Response, Failure> {
         let placement = self.query.take("placement")?;
         let count = self.query.take("count")?;
@@ -48,6 +69,24 @@ impl Exchange {
                 Err(Failure::new(StatusCode::NOT_FOUND, error.to_string()))
             }
             Err(error) => Err(Failure::invalid(error)),
+        }
+    }
+}
+
+fn forgotten(members: &[cluster::Member]) -> Response {
+    json(&Vec::from_iter(members.iter().map(|it| Member::new(it, None))))
+}
+
+impl From<ForgetError> for Failure {
+    fn from(error: ForgetError) -> Self {
+        match error {
+            ForgetError::Unknown(_) => Self::new(StatusCode::NOT_FOUND, error.to_string()),
+            ForgetError::NotFailed(_) => Self::new(StatusCode::CONFLICT, error.to_string()),
+            ForgetError::Uncertain(_) => {
+                Self::new(StatusCode::CONFLICT, format!("{error} with the parameter `force`"))
+            }
+            ForgetError::NoList => Self::invalid(error),
+            _ => Self::unavailable(error),
         }
     }
 }

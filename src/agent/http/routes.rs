@@ -19,6 +19,7 @@ pub(super) const ROUTES: &[(&str, Route)] = &[
     ("status", Route::Status),
     ("updates", Route::Updates),
     ("members", Route::Members),
+    ("members/", Route::Member),
     ("owners/", Route::Owners),
     ("messages", Route::Messages),
     ("events", Route::Events),
@@ -50,6 +51,7 @@ pub(super) enum Route {
     Status,
     Updates,
     Members,
+    Member,
     Owners,
     Messages,
     Events,
@@ -83,7 +85,8 @@ impl Route {
         match self {
             Self::Messages | Self::Import | Self::Publish | Self::Query | Self::Reply => "POST",
             Self::Key => "GET, HEAD, PUT, DELETE",
-            Self::List => "GET, HEAD, DELETE",
+            Self::List | Self::Members => "GET, HEAD, DELETE",
+            Self::Member => "DELETE",
             Self::Tag | Self::Gauge => "PUT, DELETE",
             Self::Reachability => "GET, HEAD, POST",
             Self::Respond => "GET",
@@ -98,7 +101,7 @@ impl Route {
             Self::Key | Self::Reachability if matches!(*method, Method::GET | Method::HEAD) => {
                 Access::Read
             }
-            Self::List if method != Method::DELETE => Access::Read,
+            Self::List | Self::Members if method != Method::DELETE => Access::Read,
             _ if self.methods() == READ => Access::Read,
             _ => Access::Change,
         }

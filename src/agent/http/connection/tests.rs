@@ -3,6 +3,7 @@
 
 mod description;
 mod failed;
+mod forgetting;
 mod freshness;
 mod keep_alive;
 mod overload;
