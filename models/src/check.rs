@@ -35,7 +35,7 @@ use std::time::Duration;
 use rumormill_core::unstable::hosting::Codec;
 use rumormill_core::{Durable, Peer, Protocol};
 
-pub use crate::world::assumptions::Delays;
+pub use crate::world::transitions::assumptions::Delays;
 pub use exact::Probabilities;
 pub use report::{CheckError, Counterexample};
 pub use summary::Summary;
@@ -50,9 +50,9 @@ pub mod unstable {
 
 use crate::explore::{Limits, PropertyKind};
 use crate::property::title;
-use crate::world::assumptions::Assumptions;
 use crate::world::hosted::Hosting;
-use crate::world::orders::{Order, Orders, Treatment};
+use crate::world::nodes::orders::{Order, Orders, Treatment};
+use crate::world::transitions::assumptions::Assumptions;
 use crate::{ClusterProperty, ClusterState};
 use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;

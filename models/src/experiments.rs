@@ -12,75 +12,49 @@
 //!
 //! `rumormill simulate` runs the [`BuiltinExperiment`]s.
 
-mod averaging;
-mod broadcast;
-mod calibration;
 mod catalogue;
-mod cluster;
-mod counting;
 pub mod csv;
-mod cyclon;
-mod delivery;
-mod gossip;
-mod grid;
-mod group;
-mod interval;
-mod lockstep;
-mod membership;
-mod mongering;
-mod outcome;
-mod overlay;
+mod harness;
 pub mod pictures;
-mod record;
-mod regular;
-mod results;
-mod sampling;
-mod search;
-mod seeds;
-mod sequential;
-mod shape;
-mod shard;
-mod streams;
-mod summary;
-mod sweep;
-mod tally;
-mod tours;
-mod views;
-mod walks;
+mod protocols;
+mod statistics;
+mod sweeps;
 
 use rumormill_core::Bias;
 
-pub use averaging::{Averaging, Order};
-pub use broadcast::{Broadcast, Targets};
-pub use calibration::Calibration;
 pub use catalogue::{BuiltinExperiment, Refused, catalogue, find, notes};
-pub use counting::Counting;
-pub use cyclon::{Cyclon, Start, Turns};
-pub use delivery::Delivery;
-pub use gossip::{Clocks, Gossip};
-pub use grid::{Grid, NotValues, Parameter, Point, Values};
-pub use group::{Group, Unsynchronised, Watch};
-pub use interval::{LEVEL, wilson};
-pub use lockstep::{Lockstep, Members};
-pub use membership::{Membership, Probes};
-pub use mongering::Mongering;
-pub use outcome::{Kind, Measure, Outcome};
-pub use overlay::{OverlayChurn, OverlayJoin, OverlayPartition};
-pub use record::{Record, RecordError};
-pub use results::{Header, MergeError, PointResults, Results};
-pub use sampling::{Sampler, Sampling};
-pub use search::{PlannedFlood, SearchSetting, Searches, Topology, Unplanned, Unsearchable};
-pub use seeds::Seeds;
-pub use sequential::Sequential;
-pub use shard::{NotAShard, Shard};
-pub use streams::Streams;
-pub use summary::{CheckedSummary, Summary};
-pub(crate) use sweep::in_parallel;
-pub use sweep::{Progress, Sweep};
-pub use tally::{NotATally, Tally};
-pub use tours::Tours;
-pub use views::Views;
-pub use walks::Walks;
+pub use harness::group::{Group, Unsynchronised, Watch};
+pub use harness::lockstep::{Lockstep, Members};
+pub use harness::sequential::Sequential;
+pub use harness::views::Views;
+pub use protocols::averaging::{Averaging, Order};
+pub use protocols::broadcast::{Broadcast, Targets};
+pub use protocols::calibration::Calibration;
+pub use protocols::counting::Counting;
+pub use protocols::cyclon::{Cyclon, Start, Turns};
+pub use protocols::delivery::Delivery;
+pub use protocols::gossip::{Clocks, Gossip};
+pub use protocols::membership::{Membership, Probes};
+pub use protocols::mongering::Mongering;
+pub use protocols::overlay::{OverlayChurn, OverlayJoin, OverlayPartition};
+pub use protocols::sampling::{Sampler, Sampling};
+pub use protocols::search::{
+    PlannedFlood, SearchSetting, Searches, Topology, Unplanned, Unsearchable,
+};
+pub use protocols::streams::Streams;
+pub use protocols::tours::Tours;
+pub use protocols::walks::Walks;
+pub use statistics::interval::{LEVEL, wilson};
+pub use statistics::outcome::{Kind, Measure, Outcome};
+pub use statistics::record::{Record, RecordError};
+pub use statistics::summary::{CheckedSummary, Summary};
+pub use statistics::tally::{NotATally, Tally};
+pub use sweeps::grid::{Grid, NotValues, Parameter, Point, Values};
+pub use sweeps::results::{Header, MergeError, PointResults, Results};
+pub use sweeps::seeds::Seeds;
+pub use sweeps::shard::{NotAShard, Shard};
+pub(crate) use sweeps::sweep::in_parallel;
+pub use sweeps::sweep::{Progress, Sweep};
 
 // The former names of renamed types, kept for compatibility.
 #[doc(hidden)]
@@ -91,7 +65,7 @@ pub use self::{
 
 /// The length of one protocol period in the experiments on overlays, in units of simulated time. A
 /// tick, the unit of the protocols' timers, has 1,000 such units.
-pub const OVERLAY_PERIOD: u64 = overlay::SPAN as u64;
+pub const OVERLAY_PERIOD: u64 = protocols::overlay::SPAN as u64;
 
 /// An experiment: a deterministic function from a random seed to an [`Outcome`].
 pub trait Experiment: Send + Sync {

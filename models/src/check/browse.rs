@@ -15,7 +15,7 @@ use crate::explore::PropertyKind::Sometimes;
 use crate::random::count;
 use crate::stateright::ErasedModel;
 use crate::world::hosted::Hosting;
-use crate::world::orders::Orders;
+use crate::world::nodes::orders::Orders;
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The model of [`explore`](Self::explore) as a stateright `Model`. Its network holds

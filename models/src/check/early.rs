@@ -12,7 +12,7 @@ use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Limits;
 use crate::world::hosted::Hosting;
-use crate::world::orders::{Order, Orders, Treatment};
+use crate::world::nodes::orders::{Order, Orders, Treatment};
 
 /// The limit of the short search.
 const STATES: usize = 20_000;

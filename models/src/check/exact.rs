@@ -18,9 +18,9 @@ use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{ExploreError, Limits, explore};
 use crate::progress::while_printing;
 use crate::random::count;
-use crate::world::assumptions::Assumptions;
 use crate::world::hosted::{Caller, HostedNode, Hosting};
-use crate::world::orders::{Order, Orders, Treatment};
+use crate::world::nodes::orders::{Order, Orders, Treatment};
+use crate::world::transitions::assumptions::Assumptions;
 use crate::world::{Predicate, WorldError};
 use crate::{ClusterProperty, ModelPeer, Weight};
 

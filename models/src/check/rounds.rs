@@ -10,7 +10,7 @@ use super::{CheckError, ClusterCheck, within};
 use crate::durations::{Durations, ENDLESS_ROUND};
 use crate::explore::PropertyKind::Always;
 use crate::random::count;
-use crate::world::assumptions::Assumptions;
+use crate::world::transitions::assumptions::Assumptions;
 use crate::{ClusterProperty, panic_message};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -17,7 +17,7 @@ use crate::progress::ProgressPrinter;
 use crate::simulate::{
     Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
 };
-use crate::world::assumptions::Assumptions;
+use crate::world::transitions::assumptions::Assumptions;
 use crate::{ClusterProperty, ClusterState};
 
 const MAX_NODES: usize = 10_000_000;

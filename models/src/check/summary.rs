@@ -9,7 +9,7 @@ use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted;
 use crate::world::hosted::{Hosting, WalkCounts};
-use crate::world::orders::Order;
+use crate::world::nodes::orders::Order;
 
 const POSTPONED: &str =
     "which other events can keep postponing; use `stress` to test it with real durations";

@@ -13,7 +13,7 @@ use crate::experiments::{CheckedSummary, Measure};
 use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
 use crate::random::count;
 use crate::simulate::Distribution;
-use crate::world::assumptions::Assumptions;
+use crate::world::transitions::assumptions::Assumptions;
 
 /// How many rounds each simulated run took until a predicate first held. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]

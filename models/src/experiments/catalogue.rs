@@ -17,10 +17,10 @@ use std::collections::BTreeMap;
 
 use rumormill_core::Bias;
 
-use super::grid::MILLION;
-use super::lockstep::Members;
-use super::search::{Unplanned, Unsearchable};
 use super::{Experiment, Grid, Parameter, Point, Sweep, Values, Views};
+use crate::experiments::harness::lockstep::Members;
+use crate::experiments::protocols::search::{Unplanned, Unsearchable};
+use crate::experiments::sweeps::grid::MILLION;
 
 /// A built-in experiment.
 pub struct BuiltinExperiment {

@@ -23,43 +23,16 @@
 //! they are compiled once and not for each protocol. Only the module `typed` knows the values: it
 //! runs the handlers, and prints states and executions.
 
-mod actions;
-mod application;
-pub(crate) mod assumptions;
 mod builder;
-mod caveats;
-mod cost;
-mod difference;
 mod engine;
 mod error;
-mod execution;
-mod execution_step;
-mod expand;
-mod explain;
-mod growth;
+mod evidence;
 pub(crate) mod hosted;
-mod listing;
-mod local;
-mod lockstep;
-mod machines;
-pub(crate) mod orders;
-mod partition;
-mod pending;
-mod reconstruct;
-mod render;
+pub(crate) mod nodes;
 mod rules;
-mod run;
-mod sample;
 mod setting;
-mod state;
-mod steps;
-mod story;
-mod successors;
 mod symmetry;
-mod timer_log;
-mod typed;
-mod views;
-mod walk;
+pub(crate) mod transitions;
 
 use std::any::{Any, TypeId};
 use std::marker::PhantomData;
@@ -67,50 +40,50 @@ use std::sync::Arc;
 
 use rumormill_core::{Node, Protocol, Randomness};
 
-pub use actions::{Action, FairnessConstraint, Kind, MessageHandle};
-pub use application::{Application, Seen, Witness};
 pub use builder::WorldBuilder;
-pub use cost::Cost;
-#[cfg(feature = "stress")]
-pub(crate) use difference::changed_fields;
 pub use engine::Engine;
 pub(crate) use engine::Tests;
 pub use error::WorldError;
-pub use execution::{Execution, tell};
-pub use execution_step::{Envelope, ExecutionStep};
-pub(crate) use growth::Growth;
-pub(crate) use listing::{Evidence, Listing, Views};
-pub use local::Local;
-pub(crate) use partition::Partition;
-pub(crate) use reconstruct::IdleTimers;
-pub use reconstruct::{ExecutionError, RenderedExecution};
-pub(crate) use render::{Acted, Cause, RenderedEffect, RenderedStep};
-pub use run::Handled;
-pub use sample::RunCost;
+#[cfg(feature = "stress")]
+pub(crate) use evidence::difference::changed_fields;
+pub use evidence::execution::{Execution, tell};
+pub use evidence::execution_step::{Envelope, ExecutionStep};
+pub(crate) use evidence::growth::Growth;
+pub(crate) use evidence::listing::{Evidence, Listing, Views};
+pub(crate) use evidence::reconstruct::IdleTimers;
+pub use evidence::reconstruct::{ExecutionError, RenderedExecution};
+pub(crate) use evidence::render::{Acted, Cause, RenderedEffect, RenderedStep};
+pub use nodes::application::{Application, Seen, Witness};
+pub use nodes::local::Local;
+pub use nodes::run::Handled;
+pub use nodes::steps::Tally;
 pub use setting::{
     Fault, Faults, MAX_FORGERIES, MAX_MACHINES, Predicate, Scheduler, Setting, group, later_life,
 };
-pub use state::MAX_BUDGET;
-pub use steps::Tally;
-pub use successors::{Choice, Successors};
 pub use symmetry::{Class, MAX_SYMMETRIC};
-pub(crate) use walk::{Source, Walk};
+pub use transitions::actions::{Action, FairnessConstraint, Kind, MessageHandle};
+pub use transitions::cost::Cost;
+pub(crate) use transitions::partition::Partition;
+pub use transitions::sample::RunCost;
+pub use transitions::state::MAX_BUDGET;
+pub use transitions::successors::{Choice, Successors};
+pub(crate) use transitions::walk::{Source, Walk};
 
 // The former names of renamed types, kept for compatibility.
 #[doc(hidden)]
 pub use self::{
     Cost as Price, Envelope as Letter, ExecutionError as Untold, ExecutionStep as Scene,
     FairnessConstraint as Claim, MessageHandle as Parcel, RenderedExecution as Told,
-    RunCost as Paid, story::Story,
+    RunCost as Paid, evidence::story::Story,
 };
 
 use engine::Test;
-use explain::InternedStep;
-use machines::Machines;
+use evidence::explain::InternedStep;
+use nodes::machines::Machines;
+use nodes::steps::NodeInput;
+use nodes::typed::TypedMachines;
 use rules::Rules;
-use state::State;
-use steps::NodeInput;
-use typed::TypedMachines;
+use transitions::state::State;
 
 use crate::ModelPeer;
 use crate::lists::mapped;

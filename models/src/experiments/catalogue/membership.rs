@@ -5,7 +5,7 @@
 
 use super::overlays::{network, with_network};
 use super::{BuiltinExperiment, LOSS, below_one, in_millionths, latency, nodes};
-use crate::experiments::cluster::Cluster;
+use crate::experiments::protocols::cluster::Cluster;
 use crate::experiments::{Membership, OVERLAY_PERIOD, Parameter, Probes};
 use crate::simulate::Loss;
 

@@ -5,18 +5,18 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_core::{Protocol, Ticks};
 
-use super::assumptions::Assumptions;
 use super::hosted::Hosting;
-use super::orders::{Order, Orders};
 use super::rules::Rules;
-use super::run::Clock;
-use super::steps::Steps;
 use super::symmetry::Symmetry;
-use super::typed::{HostAccess, Recover, TypedMachines};
 use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
 use crate::lists::mapped;
+use crate::world::nodes::orders::{Order, Orders};
+use crate::world::nodes::run::Clock;
+use crate::world::nodes::steps::Steps;
+use crate::world::nodes::typed::{HostAccess, Recover, TypedMachines};
+use crate::world::transitions::assumptions::Assumptions;
 
 /// A builder for worlds with options that [`Setting`] has no fields for. Created by
 /// [`World::builder`].
@@ -35,7 +35,7 @@ pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
-    pub(super) fn new(setting: Setting<X, A>) -> Self {
+    pub(crate) fn new(setting: Setting<X, A>) -> Self {
         Self {
             setting,
             is_fair: false,
@@ -50,21 +50,21 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     }
 
     /// Says that the nodes wrap a user's protocol.
-    pub(super) fn wrapping(self, host: HostAccess<X>, orders: Orders) -> Self {
+    pub(crate) fn wrapping(self, host: HostAccess<X>, orders: Orders) -> Self {
         Self { host: Some(host), orders, ..self }
     }
 
-    pub(super) fn assuming(self, assumptions: Assumptions) -> Self {
+    pub(crate) fn assuming(self, assumptions: Assumptions) -> Self {
         Self { assumptions, ..self }
     }
 
     /// Takes the transitions from the rules of hosting. The nodes must be [wrappers](Self::wrapping).
-    pub(super) fn hosted(self, hosting: Hosting, recover: Recover<X>) -> Self {
+    pub(crate) fn hosted(self, hosting: Hosting, recover: Recover<X>) -> Self {
         Self { hosting: Some(hosting), recover: Some(recover), ..self.fair() }
     }
 
     /// Makes timers wait for their duration, rounded up to whole rounds of this length.
-    pub(super) fn round_length(self, length: Ticks) -> Self {
+    pub(crate) fn round_length(self, length: Ticks) -> Self {
         Self { round: Some(length), ..self }
     }
 

@@ -6,25 +6,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rumormill_core::Randomness;
 use rumormill_core::trace::{ReplayError, Replayed, Title};
 
-use super::explain::InternedStep;
-use super::machines::{Machines, Value};
-use super::reconstruct::{IdleTimers, InternedExecution};
-use super::render::RenderedStep;
 use super::rules::Rules;
-use super::state::State;
-use super::steps::Steps;
 use super::{Action, Class, Fault, Partition, RunCost, Scheduler, Successors, Tally, WorldError};
+use crate::world::evidence::explain::InternedStep;
+use crate::world::evidence::reconstruct::{IdleTimers, InternedExecution};
+use crate::world::evidence::render::RenderedStep;
+use crate::world::nodes::machines::{Machines, Value};
+use crate::world::nodes::steps::Steps;
+use crate::world::transitions::state::State;
 
 /// A predicate on states.
-pub(super) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
+pub(crate) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
 
 /// Predicates on the states of an engine.
 #[derive(Clone)]
-pub(crate) struct Tests(pub(super) Arc<[Box<Test>]>);
+pub(crate) struct Tests(pub(crate) Arc<[Box<Test>]>);
 
 impl Tests {
     /// Evaluates all predicates in the state, and returns one bit for each.
-    pub(super) fn marks(&self, machines: &dyn Machines, state: &State) -> u64 {
+    pub(crate) fn marks(&self, machines: &dyn Machines, state: &State) -> u64 {
         let holds = self.0.iter().map(|test| test(machines, state));
         holds.enumerate().fold(0, |marks, (index, holds)| marks | u64::from(holds) << index)
     }
@@ -32,27 +32,27 @@ impl Tests {
 
 /// A type-erased world. States are passed as bytes.
 pub struct Engine {
-    pub(super) rules: Rules,
+    pub(crate) rules: Rules,
     /// The predicate of terminal states.
-    pub(super) stop: Option<Arc<Test>>,
+    pub(crate) stop: Option<Arc<Test>>,
     steps: Arc<Mutex<Steps>>,
 }
 
 impl Engine {
-    pub(super) fn new(rules: Rules, stop: Option<Box<Test>>, steps: Arc<Mutex<Steps>>) -> Self {
+    pub(crate) fn new(rules: Rules, stop: Option<Box<Test>>, steps: Arc<Mutex<Steps>>) -> Self {
         Self { rules, stop: stop.map(Arc::from), steps }
     }
 
     /// A copy that shares this engine's interned values, so that each understands the other's states.
-    pub(super) fn fork(&self) -> Self {
+    pub(crate) fn fork(&self) -> Self {
         Self { rules: self.rules.clone(), stop: self.stop.clone(), steps: self.steps.clone() }
     }
 
-    pub(super) fn steps(&self) -> MutexGuard<'_, Steps> {
+    pub(crate) fn steps(&self) -> MutexGuard<'_, Steps> {
         self.steps.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn decoded(&self, bytes: &[u8]) -> State {
+    pub(crate) fn decoded(&self, bytes: &[u8]) -> State {
         let mut state = State::default();
         state.decode(self.rules.group.len(), bytes);
         state
@@ -158,7 +158,7 @@ impl Engine {
     }
 
     /// See [`World::explain_first`](super::World::explain_first).
-    pub(super) fn explain_first(
+    pub(crate) fn explain_first(
         &self,
         first: &[u8],
     ) -> Result<Option<Vec<InternedStep>>, WorldError> {
@@ -166,7 +166,7 @@ impl Engine {
     }
 
     /// See [`World::explain`](super::World::explain).
-    pub(super) fn explain(
+    pub(crate) fn explain(
         &self,
         from: &[u8],
         to: &[u8],
@@ -215,7 +215,7 @@ impl Engine {
     }
 
     /// Renders the steps.
-    pub(super) fn render_steps(
+    pub(crate) fn render_steps(
         &self,
         happened: &[InternedStep],
     ) -> Result<Vec<RenderedStep>, WorldError> {
@@ -224,7 +224,7 @@ impl Engine {
     }
 
     /// The trace of a run.
-    pub(super) fn trace(
+    pub(crate) fn trace(
         &self,
         execution: &InternedExecution,
         title: &Title,

@@ -160,7 +160,7 @@ fn details(error: WorldError) -> String {
 }
 
 impl WorldError {
-    pub(super) fn with_details(self, details: String) -> Self {
+    pub(crate) fn with_details(self, details: String) -> Self {
         DETAILS.set(Some((self, details)));
         self
     }

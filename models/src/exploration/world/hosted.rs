@@ -56,24 +56,24 @@ use rumormill_core::{Node, Protocol};
 
 pub(crate) use calls::{Call, Caller, MAX_CALLS};
 pub(crate) use convergence::{Convergence, Divergence, Ending, Refutation};
-pub(super) use detector::PeerList;
+pub(crate) use detector::PeerList;
 pub(crate) use fair_run::{FairRuns, Restless};
 pub(crate) use node::{FirstView, HostedNode, Input, note_contact, take_reads_view};
 pub(crate) use random_walk::{Finding, WalkCounts};
 pub(crate) use safety::{Failure, SafetyProperties, Violation};
 pub(crate) use unbounded::{Undecided, Verdict};
-pub(super) use variants::Variants;
+pub(crate) use variants::Variants;
 
-use super::assumptions::Assumptions;
-use super::difference::changed_fields;
-use super::explain::InternedStep;
-use super::orders::{Order, Orders};
-use super::steps::Steps;
 use super::{
     Engine, Fault, Faults, NodeInput, Predicate, Rules, Scheduler, Setting, State, World,
     WorldError,
 };
 use crate::ModelPeer;
+use crate::world::evidence::difference::changed_fields;
+use crate::world::evidence::explain::InternedStep;
+use crate::world::nodes::orders::{Order, Orders};
+use crate::world::nodes::steps::Steps;
+use crate::world::transitions::assumptions::Assumptions;
 use detector::Membership;
 use node::Keeper;
 
@@ -235,7 +235,7 @@ impl Hosting {
 
     /// Whether the state is *settled*: each node has started at least once, each view lists exactly
     /// the other running nodes, and no further request can be made.
-    pub(super) fn is_settled(&self, rules: &Rules, steps: &Steps, state: &State) -> bool {
+    pub(crate) fn is_settled(&self, rules: &Rules, steps: &Steps, state: &State) -> bool {
         let membership = Membership::of(steps, state);
         let is_settled = |&local: &u32| match steps.summary(local) {
             it if !it.alive => it.me.life() > 0,
@@ -280,7 +280,7 @@ impl Engine {
 
     /// Lists the fields of a node's state that differ after a crash and recovery. The crash must be
     /// the last step of `run`, and the world must be hosted. Otherwise the list is empty.
-    pub(super) fn lost_in_crash(&self, run: &[InternedStep]) -> Result<Vec<String>, WorldError> {
+    pub(crate) fn lost_in_crash(&self, run: &[InternedStep]) -> Result<Vec<String>, WorldError> {
         let (Some(InternedStep::Crashed { node }), true) = (run.last(), self.is_hosted()) else {
             return Ok(Vec::new());
         };
@@ -298,7 +298,7 @@ impl Engine {
 
     /// A node that restarts at a new address appears in counterexamples under a new name. Returns
     /// one note for each such name, to tell the reader which node it is.
-    pub(super) fn moved_nodes(&self, state: &State) -> Vec<String> {
+    pub(crate) fn moved_nodes(&self, state: &State) -> Vec<String> {
         let membership = Membership::of(&self.steps(), state);
         let moved = membership.incarnations().filter(|it| it.place() >= self.size());
         let note = |it| format!("  note: {it} is node {} at a new address", membership.node_of(it));

@@ -3,76 +3,76 @@
 
 use std::sync::Arc;
 
-use super::assumptions::Assumptions;
 use super::engine::Test;
 use super::hosted::Hosting;
-use super::lockstep::RoundLimit;
-use super::orders::Orders;
-use super::state::{ANONYMOUS, Flight};
-use super::steps::NodeInput;
 use super::symmetry::Symmetry;
 use super::{Fault, Faults, MAX_BUDGET, MAX_FORGERIES, MAX_MACHINES, Scheduler, WorldError};
 use crate::ModelPeer;
 use crate::peer::LAST_INDEX;
+use crate::world::nodes::orders::Orders;
+use crate::world::nodes::steps::NodeInput;
+use crate::world::transitions::assumptions::Assumptions;
+use crate::world::transitions::lockstep::RoundLimit;
+use crate::world::transitions::state::{ANONYMOUS, Flight};
 
 /// The rules of a world. Fields without a comment are explained at [`Setting`](super::Setting).
 #[derive(Clone)]
-pub(super) struct Rules {
+pub(crate) struct Rules {
     /// The first incarnation of each node.
-    pub(super) group: Vec<ModelPeer>,
-    pub(super) latecomers: Vec<ModelPeer>,
-    pub(super) later_lives: Vec<ModelPeer>,
-    pub(super) restarts: u8,
+    pub(crate) group: Vec<ModelPeer>,
+    pub(crate) latecomers: Vec<ModelPeer>,
+    pub(crate) later_lives: Vec<ModelPeer>,
+    pub(crate) restarts: u8,
     /// Whether a restarted node recovers state from its previous incarnation.
-    pub(super) is_durable: bool,
+    pub(crate) is_durable: bool,
     /// The maximum number of partitions.
-    pub(super) partitions: u8,
-    pub(super) scheduler: Scheduler,
+    pub(crate) partitions: u8,
+    pub(crate) scheduler: Scheduler,
     /// The limit on a round in lockstep, if there is one.
-    pub(super) round_limit: Option<RoundLimit>,
+    pub(crate) round_limit: Option<RoundLimit>,
     /// How the model treats the orders that a real cluster leaves open.
-    pub(super) orders: Orders,
+    pub(crate) orders: Orders,
     /// Only hosted worlds and the lockstep scheduler honour these.
-    pub(super) assumptions: Assumptions,
+    pub(crate) assumptions: Assumptions,
     /// Whether fairness rules out starvation.
-    pub(super) is_fair: bool,
+    pub(crate) is_fair: bool,
     /// The extra settings of a model that `ClusterCheck` has built. If they are present, the module
     /// `hosted` provides the transitions.
-    pub(super) hosting: Option<Hosting>,
+    pub(crate) hosting: Option<Hosting>,
     /// The states of a hosted world in which the failure detector makes no new mistakes.
-    pub(super) ends_mistakes: Option<Arc<Test>>,
-    pub(super) faults: Faults,
+    pub(crate) ends_mistakes: Option<Arc<Test>>,
+    pub(crate) faults: Faults,
     /// The node that gets each of `Setting::first_requests`.
-    pub(super) first_requests: Vec<ModelPeer>,
+    pub(crate) first_requests: Vec<ModelPeer>,
     /// The node that gets each of `Setting::requests`.
-    pub(super) requests: Vec<ModelPeer>,
-    pub(super) forgeries: Vec<Flight>,
-    pub(super) anonymous_senders: bool,
+    pub(crate) requests: Vec<ModelPeer>,
+    pub(crate) forgeries: Vec<Flight>,
+    pub(crate) anonymous_senders: bool,
     /// Present if symmetry reduction is on.
-    pub(super) symmetry: Option<Symmetry>,
-    pub(super) unordered: bool,
+    pub(crate) symmetry: Option<Symmetry>,
+    pub(crate) unordered: bool,
 }
 
 impl Rules {
     /// The number of nodes.
-    pub(super) fn size(&self) -> u8 {
+    pub(crate) fn size(&self) -> u8 {
         self.group.len() as u8
     }
 
     /// All incarnations of all nodes, beginning with the first incarnation of each.
-    pub(super) fn lives(&self) -> impl Iterator<Item = ModelPeer> {
+    pub(crate) fn lives(&self) -> impl Iterator<Item = ModelPeer> {
         self.group.iter().chain(&self.later_lives).copied()
     }
 
     /// All incarnations of all nodes other than `me`.
-    pub(super) fn others(&self, me: ModelPeer) -> impl Iterator<Item = ModelPeer> {
+    pub(crate) fn others(&self, me: ModelPeer) -> impl Iterator<Item = ModelPeer> {
         self.lives().filter(move |peer| peer.place() != me.place())
     }
 
     /// Fills in the sender of a message, if the model has omitted it (`anonymous_senders`). A
     /// handler needs a sender as an argument. Any other node will do, since the handler must then
     /// ignore the sender.
-    pub(super) fn with_sender(&self, me: ModelPeer, input: NodeInput) -> NodeInput {
+    pub(crate) fn with_sender(&self, me: ModelPeer, input: NodeInput) -> NodeInput {
         match input {
             NodeInput::Message { from: ANONYMOUS, message } => {
                 NodeInput::Message { from: self.others(me).next().unwrap_or(me), message }
@@ -82,7 +82,7 @@ impl Rules {
     }
 
     /// Refuses rules that contradict each other or exceed a limit.
-    pub(super) fn check(&self, symmetric: bool) -> Result<(), WorldError> {
+    pub(crate) fn check(&self, symmetric: bool) -> Result<(), WorldError> {
         let size = self.group.len();
         if size == 0 || size > MAX_MACHINES {
             return Err(WorldError::Size(size));

@@ -7,16 +7,16 @@
 use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
 
-use super::application::Application;
-use super::assumptions::Assumptions;
-use super::orders::Orders;
 use super::rules::Rules;
-use super::state::Flight;
 use super::{MAX_BUDGET, Snapshot, WorldError};
 use crate::intern::Interner;
 use crate::lists::mapped;
 use crate::peer::LAST_INDEX;
 use crate::renaming::{Unreadable, encode};
+use crate::world::nodes::application::Application;
+use crate::world::nodes::orders::Orders;
+use crate::world::transitions::assumptions::Assumptions;
+use crate::world::transitions::state::Flight;
 use crate::{ModelPeer, Weight};
 
 /// The order in which nodes act and messages arrive.
@@ -103,13 +103,13 @@ pub struct Faults {
 
 impl Faults {
     /// Whether any kind of fault is a `Fault::Chance`.
-    pub(super) fn are_random(&self) -> bool {
+    pub(crate) fn are_random(&self) -> bool {
         [self.loss, self.duplication, self.crash]
             .iter()
             .any(|fault| matches!(fault, Fault::Chance(_)))
     }
 
-    pub(super) fn check(&self, scheduler: Scheduler) -> Result<(), WorldError> {
+    pub(crate) fn check(&self, scheduler: Scheduler) -> Result<(), WorldError> {
         for fault in [self.loss, self.duplication, self.crash] {
             match fault {
                 Fault::AtMost(budget) if budget > MAX_BUDGET => {
@@ -128,24 +128,24 @@ impl Faults {
 }
 
 impl Fault {
-    pub(super) fn budget(self) -> u8 {
+    pub(crate) fn budget(self) -> u8 {
         if let Self::AtMost(budget) = self { budget } else { 0 }
     }
 
     /// Whether an adversary may inject this fault, with `left` remaining of its budget.
-    pub(super) fn may_occur(self, left: u8) -> bool {
+    pub(crate) fn may_occur(self, left: u8) -> bool {
         self == Self::Unlimited || left > 0
     }
 
     /// Draws whether a random fault occurs now. Always false for adversarial faults.
-    pub(super) fn occurs(self, random: &mut dyn Randomness) -> bool {
+    pub(crate) fn occurs(self, random: &mut dyn Randomness) -> bool {
         match self {
             Self::Chance(bias) => bias.happens(random),
             Self::Never | Self::AtMost(_) | Self::Unlimited => false,
         }
     }
 
-    pub(super) fn chance(self) -> Weight {
+    pub(crate) fn chance(self) -> Weight {
         match self {
             Self::Chance(bias) => Weight::new(bias.numerator().into(), bias.denominator().into()),
             _ => Weight::ZERO,
@@ -240,7 +240,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
     }
 
     /// The rules of this setting, without the symmetry. Interns the forged messages.
-    pub(super) fn rules(&self, messages: &mut Interner<X::Message>) -> Rules {
+    pub(crate) fn rules(&self, messages: &mut Interner<X::Message>) -> Rules {
         let receivers = |requests: &[(ModelPeer, X::Request)]| mapped(requests, |(node, _)| *node);
         let forged = |(from, to, message): &(ModelPeer, ModelPeer, X::Message)| {
             let message = messages.number(message.clone());
@@ -272,7 +272,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
 
     /// Encodes the setting with its nodes renamed to `names`. Two nodes are interchangeable if
     /// swapping their names leaves this encoding unchanged.
-    pub(super) fn described(&self, names: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
+    pub(crate) fn described(&self, names: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
         let start_is_a_rule = !self.from_any_start;
         let first_requests = if start_is_a_rule { &self.first_requests[..] } else { &[] };
         let first_lives = if start_is_a_rule { &self.nodes[..] } else { &[] };

@@ -21,11 +21,11 @@ mod verified;
 
 use std::borrow::Cow;
 
-use super::steps::Steps;
 use super::{Rules, State, WorldError};
 use crate::renaming::Unreadable;
+use crate::world::nodes::steps::Steps;
 use canonical::{Labelling, arrangements};
-pub(super) use renamed::Renamed;
+pub(crate) use renamed::Renamed;
 use renamed::Swap;
 
 /// The maximum number of nodes in a symmetric world: the number of their permutations must fit in
@@ -44,11 +44,11 @@ pub struct Class<'a> {
 }
 
 /// A function that encodes a setting with its nodes renamed to the given names.
-pub(super) type Description<'a> = dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>, Unreadable> + 'a;
+pub(crate) type Description<'a> = dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>, Unreadable> + 'a;
 
 /// Which nodes are interchangeable.
 #[derive(Clone)]
-pub(super) struct Symmetry {
+pub(crate) struct Symmetry {
     /// The *kind* of each node: the lowest index of a node that is interchangeable with it.
     kinds: Vec<u8>,
 }
@@ -56,7 +56,7 @@ pub(super) struct Symmetry {
 impl Symmetry {
     /// Finds the interchangeable nodes of a setting. Two nodes are interchangeable if swapping
     /// their names leaves the setting's encoding unchanged.
-    pub(super) fn of(machines: usize, described: &Description<'_>) -> Result<Self, WorldError> {
+    pub(crate) fn of(machines: usize, described: &Description<'_>) -> Result<Self, WorldError> {
         if machines > MAX_SYMMETRIC {
             return Err(WorldError::TooManyAlike(machines));
         }
@@ -94,17 +94,17 @@ fn firsts(
 }
 
 impl Rules {
-    pub(super) fn is_symmetric(&self) -> bool {
+    pub(crate) fn is_symmetric(&self) -> bool {
         self.symmetry.is_some()
     }
 
     /// Whether the explored states are equivalence classes.
-    pub(super) fn has_classes(&self) -> bool {
+    pub(crate) fn has_classes(&self) -> bool {
         self.is_symmetric() || self.unordered
     }
 
     /// See [`World::class_of`](super::World::class_of).
-    pub(super) fn class_of(
+    pub(crate) fn class_of(
         &self,
         steps: &mut Steps,
         state: &State,
@@ -118,7 +118,7 @@ impl Rules {
     }
 
     /// Applies each swap of `Symmetry::generators` to a copy of the state, and encodes the results.
-    pub(super) fn swapped(
+    pub(crate) fn swapped(
         &self,
         steps: &mut Steps,
         state: &State,

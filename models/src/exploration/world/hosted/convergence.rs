@@ -22,7 +22,7 @@ use super::network::lose_all;
 use super::safety::{SafetyProperties, Violation};
 use super::unbounded::{Query, Reachability, Undecided};
 use crate::explore::Limits;
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
 use crate::world::{Engine, State};
 
 /// The starts of a world, and the means to find a run to each of them.

@@ -9,8 +9,8 @@ use rumormill_core::Change;
 use super::Hosting;
 use super::detector::Membership;
 use crate::ModelPeer;
-use crate::world::state::Flight;
-use crate::world::steps::{Outcome, Steps};
+use crate::world::nodes::steps::{Outcome, Steps};
+use crate::world::transitions::state::Flight;
 use crate::world::{Rules, WorldError};
 
 /// Everything outside a node that decides its possible views, restarts and receivers.

@@ -9,8 +9,8 @@ use rumormill_core::Randomness;
 use super::moves::{Label, Moves, RELEASE};
 use super::timeliness::MAX_DELIVERIES;
 use crate::exact::seeded;
-use crate::world::state::Flight;
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
+use crate::world::transitions::state::Flight;
 use crate::world::{Engine, Growth, Kind, MessageHandle, State, WorldError};
 
 /// The number of rounds that a report shows.

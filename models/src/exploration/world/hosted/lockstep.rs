@@ -5,8 +5,8 @@ use rumormill_core::{Bias, Neighborhood, Protocol, Ticks};
 
 use super::{Caller, Cast, HostedNode, Hosting};
 use crate::ModelPeer;
-use crate::world::lockstep::RoundLimit;
-use crate::world::orders::Order;
+use crate::world::nodes::orders::Order;
+use crate::world::transitions::lockstep::RoundLimit;
 use crate::world::{Fault, Predicate, Scheduler, Setting, World, WorldError};
 
 /// The maximum number of events in a round. Each event takes a few stack frames.

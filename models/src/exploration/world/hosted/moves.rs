@@ -12,11 +12,11 @@ use super::detector::Membership;
 use super::environment::Environment;
 use super::timeliness::has_waiting_timer;
 use super::variants::Variant;
-use crate::world::assumptions::Delays;
-use crate::world::expand::distinct;
-use crate::world::explain::{Acted, InternedStep, ResolvedAction};
-use crate::world::state::Flight;
-use crate::world::steps::{Outcome, Steps};
+use crate::world::evidence::explain::{Acted, InternedStep, ResolvedAction};
+use crate::world::nodes::steps::{Outcome, Steps};
+use crate::world::transitions::assumptions::Delays;
+use crate::world::transitions::expand::distinct;
+use crate::world::transitions::state::Flight;
 use crate::world::{
     Action, FairnessConstraint, Kind, MessageHandle, NodeInput, Partition, Rules, State,
     Successors, WorldError,
@@ -80,7 +80,7 @@ pub(super) struct Moves<'a> {
 
 impl Hosting {
     /// Writes all enabled actions of a state into `out`, which is empty.
-    pub(in crate::exploration::world) fn expand(
+    pub(crate) fn expand(
         &self,
         rules: &Rules,
         steps: &mut Steps,
@@ -106,7 +106,7 @@ impl Hosting {
     }
 
     /// The timers that each action sets anew or cancels, in the order of [`expand`](Self::expand).
-    pub(in crate::exploration::world) fn postponed(
+    pub(crate) fn postponed(
         &self,
         rules: &Rules,
         steps: &mut Steps,
@@ -124,7 +124,7 @@ impl Hosting {
 
     /// For each action in the order of [`expand`](Self::expand), a state that it reaches by sending a
     /// chosen message. A message to a crashed node counts, although it is never in flight.
-    pub(in crate::exploration::world) fn sending(
+    pub(crate) fn sending(
         &self,
         rules: &Rules,
         steps: &mut Steps,
@@ -148,7 +148,7 @@ impl Hosting {
     ///
     /// If the two states are equal, the result also has every timer that fires without changing the
     /// state. Otherwise a printed cycle would seem to starve those timers.
-    pub(in crate::exploration::world) fn explain(
+    pub(crate) fn explain(
         &self,
         rules: &Rules,
         steps: &mut Steps,

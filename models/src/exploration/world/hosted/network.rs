@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::Hosting;
 use super::detector::Membership;
-use crate::world::state::Flight;
+use crate::world::transitions::state::Flight;
 use crate::world::{Engine, Scheduler, State};
 
 impl Engine {

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::Call;
 use super::detector::apply;
 use crate::lists::shuffle;
-use crate::world::typed::HostAccess;
+use crate::world::nodes::typed::HostAccess;
 use crate::{ModelPeer, panic_message};
 
 thread_local! {

@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use super::Hosting;
 use crate::ModelPeer;
-use crate::world::assumptions::Delays;
+use crate::world::transitions::assumptions::Delays;
 use crate::world::{Cause, RenderedEffect, RenderedStep};
 
 /// A sender and a receiver.
@@ -38,11 +38,7 @@ struct Timeline<'a> {
 
 impl Hosting {
     /// A line for each assumption that would rule out a step of this counterexample.
-    pub(in crate::exploration::world) fn races(
-        &self,
-        steps: &[RenderedStep],
-        back_to: Option<usize>,
-    ) -> Vec<String> {
+    pub(crate) fn races(&self, steps: &[RenderedStep], back_to: Option<usize>) -> Vec<String> {
         let cycle = back_to.unwrap_or(steps.len())..steps.len();
         let printed = Vec::from_iter((0..steps.len()).chain(cycle.clone()).chain(cycle.clone()));
         let numbered = printed.iter().enumerate();

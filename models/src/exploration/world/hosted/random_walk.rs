@@ -14,8 +14,8 @@ use rumormill_core::Randomness;
 use super::moves::{Label, Moves};
 use super::safety::{Failure, SafetyProperties, Violation};
 use crate::exact::seeded;
-use crate::world::state::Flight;
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
+use crate::world::transitions::state::Flight;
 use crate::world::{Engine, Kind, State, WorldError};
 
 /// The maximum length of a walk is `BASE_STEPS`, plus `STEPS_PER_REQUEST` for each request.

@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rumormill_core::Protocol;
 
 use crate::property::{Property, PropertyKind};
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
 use crate::world::{Application, State, Tests, World};
 use crate::{ModelPeer, panic_message};
 

@@ -10,7 +10,7 @@ use rumormill_core::Randomness;
 use super::detector::Membership;
 use crate::Weight;
 use crate::exact::seeded;
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
 use crate::world::{Engine, Kind, State, Successors, WorldError};
 
 /// An exchange of messages counts as endless if it has this many deliveries.

@@ -15,7 +15,7 @@ use hashbrown::{HashMap, HashSet};
 use super::detector::{Membership, PeerList};
 use super::environment::Environment;
 use crate::Weight;
-use crate::world::steps::{Outcome, Outcomes, Steps};
+use crate::world::nodes::steps::{Outcome, Outcomes, Steps};
 use crate::world::{NodeInput, WorldError};
 
 /// The outcomes of a step under one view.
@@ -28,7 +28,7 @@ pub(super) struct Variant {
 
 /// The memoised variants of steps.
 #[derive(Default)]
-pub(in crate::exploration::world) struct Variants {
+pub(crate) struct Variants {
     /// The variants by local state, event and true membership.
     known: HashMap<(u32, NodeInput, Membership), Arc<[Variant]>>,
     /// The arguments for which `verify_ignores_changes` has already run: a node's state, and the

@@ -14,7 +14,7 @@
 use super::renamed::Swap;
 use super::{Class, Steps, firsts};
 use crate::ModelPeer;
-use crate::world::machines::Value;
+use crate::world::nodes::machines::Value;
 use crate::world::{State, WorldError};
 
 /// A search for the representative of a class. Candidate states are compared by their encoded

@@ -7,13 +7,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::super::machines::Value;
-use super::super::state::Flight;
 use super::super::{NodeInput, State, WorldError};
 use super::Steps;
 use crate::ModelPeer;
 use crate::intern::Interner;
 use crate::peer::LAST_INDEX;
+use crate::world::nodes::machines::Value;
+use crate::world::transitions::state::Flight;
 
 /// A renaming: two nodes swap their names.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -44,7 +44,7 @@ impl Swap {
 
 /// The cache of renamed values, and the steps that are not verified yet.
 #[derive(Default)]
-pub(in crate::exploration::world) struct Renamed {
+pub(crate) struct Renamed {
     /// The interned result of applying a swap to a value.
     numbers: HashMap<(Value, Swap), u32>,
     /// The cached results of `Steps::disordered`.
@@ -57,7 +57,7 @@ pub(in crate::exploration::world) struct Renamed {
     shaped: HashMap<(Value, u32), u32>,
     /// The cached steps that still need a symmetry check. The check repeats a step with the nodes
     /// renamed, and compares the outcomes.
-    pub(in crate::exploration::world) unverified: Vec<(u32, NodeInput)>,
+    pub(crate) unverified: Vec<(u32, NodeInput)>,
 }
 
 impl Renamed {

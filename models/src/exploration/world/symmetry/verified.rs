@@ -7,9 +7,9 @@
 use super::renamed::Swap;
 use super::{Steps, Symmetry};
 use crate::Weight;
-use crate::world::difference::{Difference, Results, results};
-use crate::world::machines::Value;
-use crate::world::steps::Outcome;
+use crate::world::evidence::difference::{Difference, Results, results};
+use crate::world::nodes::machines::Value;
+use crate::world::nodes::steps::Outcome;
 use crate::world::{NodeInput, Rules, WorldError};
 
 /// A step of one node: its interned local state, and its input.

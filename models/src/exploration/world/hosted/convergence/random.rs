@@ -19,7 +19,7 @@ use crate::progress::ProgressPrinter;
 use crate::world::State;
 use crate::world::hosted::network::lose_all;
 use crate::world::hosted::unbounded::{IsTarget, Query, Reachability, Undecided};
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
 
 impl Convergence {
     /// Finds a run into a trap of the property with this index.

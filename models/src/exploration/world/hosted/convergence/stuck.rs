@@ -10,7 +10,7 @@ use super::Ending;
 use crate::world::hosted::detector::Membership;
 use crate::world::hosted::environment::Environment;
 use crate::world::hosted::unbounded::MAX_MESSAGES;
-use crate::world::steps::Steps;
+use crate::world::nodes::steps::Steps;
 use crate::world::{Engine, NodeInput, State, WorldError};
 
 pub(super) fn is_stuck(

@@ -5,7 +5,7 @@
 //! supply models a message that can be sent again and again, such as a heartbeat.
 
 use crate::intern::Interner;
-use crate::world::state::Flight;
+use crate::world::transitions::state::Flight;
 
 /// The id of the empty bag.
 pub(super) const EMPTY: u32 = 0;

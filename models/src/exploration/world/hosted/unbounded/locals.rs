@@ -16,9 +16,9 @@ use super::quiet::QuietPanics;
 use crate::intern::Interner;
 use crate::world::hosted::detector::Membership;
 use crate::world::hosted::environment::Environment;
-use crate::world::machines::LocalSummary;
-use crate::world::state::Flight;
-use crate::world::steps::Steps;
+use crate::world::nodes::machines::LocalSummary;
+use crate::world::nodes::steps::Steps;
+use crate::world::transitions::state::Flight;
 use crate::world::{Engine, NodeInput, State, WorldError};
 
 /// The state of a node, with everything else that its steps depend on.

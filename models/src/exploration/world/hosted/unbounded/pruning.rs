@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hashbrown::{HashMap, HashSet};
 
 use super::locals::Locals;
-use crate::world::state::Flight;
+use crate::world::transitions::state::Flight;
 
 #[derive(Default)]
 pub(super) struct Pruning {

@@ -16,7 +16,7 @@
 use hashbrown::HashSet;
 
 use super::locals::Locals;
-use crate::world::state::Flight;
+use crate::world::transitions::state::Flight;
 use crate::world::{Engine, NodeInput, State, Successors, WorldError};
 
 /// One state of a path. `idle` lists the idle transitions that are possible in the state, and
