@@ -5,11 +5,14 @@ use rumormill_core::{Peer, Protocol};
 use super::model::{HostedWorld, trace_title};
 use super::{CheckError, ClusterCheck, Counterexample, Delays};
 use crate::ModelPeer;
-use crate::explore::{Exploration, ExploreError, Report};
+use crate::explore::{Exploration, ExploreError, Limits, Report};
+use crate::world::hosted::MAX_DELIVERIES;
 use crate::world::{Evidence, ExecutionError};
 
 /// The name under which the starvation of a timer is reported.
 const TIMERS_FIRE: &str = "no timer waits for ever";
+/// The limit of the search that tests whether a counterexample needs a race.
+const REVIEW_STATES: usize = 20_000;
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Whether messages arrive before timers fire. By default, a timer can fire at any time, so a protocol that
@@ -53,6 +56,28 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
+    /// Removes a counterexample's advice to assume more, if a short search shows that the property fails even with
+    /// all assumptions. The advice also goes if the check cannot have them.
+    pub(super) fn review_advice(&self, mut error: CheckError) -> CheckError {
+        let property = error.property();
+        let CheckError::Violated(run) = &mut error else { return error };
+        if run.report.listing.races.is_empty() {
+            return error;
+        }
+        let limits = Limits { states: self.limits.states.min(REVIEW_STATES), ..self.limits };
+        let assuming = self.clone().delays(Delays::Short).ordered_links(true);
+        let is_futile = match assuming.limits(limits).cross_check(false).explore() {
+            Err(CheckError::Unsupported { .. }) => true,
+            Err(CheckError::Unsettled(starved)) => starved.property == TIMERS_FIRE,
+            Err(again @ CheckError::Violated(_)) => again.property() == property,
+            _ => false,
+        };
+        if is_futile {
+            run.report.listing.races.clear();
+        }
+        error
+    }
+
     /// Fails if messages can keep a timer waiting for ever, since no verdict would cover what that timer does.
     pub(super) fn require_no_starvation(
         world: &HostedWorld<X>,
@@ -74,6 +99,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         listing
             .lines
             .push("  … and so on: the messages can keep the network busy from here".into());
+        listing.notes.push(format!(
+            "  note: an exchange counts as endless if it repeats, or has {MAX_DELIVERIES} deliveries"
+        ));
         listing
             .notes
             .push("  help: let the exchange of messages end, or check without `delays`".into());

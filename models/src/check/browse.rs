@@ -11,15 +11,19 @@ use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
 use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Property;
-use crate::explore::PropertyKind::Sometimes;
+use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::random::count;
 use crate::stateright::ErasedModel;
 use crate::world::hosted::Hosting;
 use crate::world::nodes::orders::Orders;
 
+/// The invariant that keeps the default bound from dropping a message unnoticed.
+const FITS: &str = "the messages fit into the network; set `in_flight` to choose its size";
+
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// The model of [`explore`](Self::explore) as a stateright `Model`. Its network holds
-    /// [`in_flight`](Self::in_flight) messages, or else two.
+    /// [`in_flight`](Self::in_flight) messages, and drops the others, which can change a verdict. Without that
+    /// setting, a third message in flight violates an invariant of the model.
     ///
     /// Stateright decides `always`, `sometimes` and `linearizable`. As in `explore`, the protocol must also
     /// keep the rules of hosting, and some run must make all requests and answer all calls. The liveness
@@ -93,6 +97,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
         if self.calls.specification.is_none() {
             checked.remove(IS_LINEARIZABLE);
+        }
+        if self.hosting.in_flight.is_none() {
+            checked.push(Property::new(FITS, Always, |at| {
+                at.in_flight().count() <= DEFAULT_IN_FLIGHT
+            }));
         }
         checked
     }

@@ -20,11 +20,11 @@ pub(super) struct Crashes {
 }
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
-    /// For `simulate`: crashes a share of the nodes when this round begins. Round 0 is before the requests. The
-    /// victims are drawn from the nodes that get no request, and their number is rounded down.
+    /// For `simulate`: crashes a share of the nodes when this round begins. Round 0 is after `on_start`, and
+    /// before the requests. The victims are drawn from the nodes that get no request, and their number is rounded down.
     ///
-    /// Crashed nodes stay in the others' views. The predicate sees only the live nodes, and is evaluated from
-    /// that round on. `exact` refuses this setting. The other tools have [`restarts`](Self::restarts) instead.
+    /// Crashed nodes stay in the others' views. The predicate sees only the live nodes, and is not evaluated
+    /// before that round. `exact` refuses this setting. The other tools have [`restarts`](Self::restarts) instead.
     #[doc(alias("failures", "reliability"))]
     pub fn crashes(mut self, share: Bias, round: u32) -> Self {
         self.rounds.crashes = Some(Crashes { share, round });
@@ -32,8 +32,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// For `simulate`: also [reports](super::Timings::final_share) the share of the live nodes that satisfy this
-    /// predicate at the end of a run, whether or not the run has reached its goal. A later call replaces the
-    /// predicate.
+    /// predicate at the end of a run. A run ends when it reaches its goal, comes to rest, or has had
+    /// [`max_rounds`](Self::max_rounds). A later call replaces the predicate.
     #[doc(alias("reach", "coverage"))]
     pub fn final_share(
         mut self,

@@ -44,10 +44,15 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         if has_graph && hosting.in_flight.is_some() {
             return Ok(Early::Open { unwitnessed: u64::MAX });
         }
+        Ok(Early::Open { unwitnessed: self.try_walks()? })
+    }
+
+    /// Fails only with a counterexample. Returns a bit for each `sometimes` property that has held in no walk.
+    pub(super) fn try_walks(&self) -> Result<u64, CheckError> {
         // The walks must be those of `sample`, which repeats them.
         let sampled = self.with_orders(&Orders::treating(&[Order::Views], Treatment::Drawn));
         let walks = unless_violated(sampled.walk(self.model_settings()?, WALKS))?;
-        Ok(Early::Open { unwitnessed: walks.map_or(u64::MAX, |it| it.unwitnessed) })
+        Ok(walks.map_or(u64::MAX, |it| it.unwitnessed))
     }
 }
 

@@ -10,7 +10,7 @@ use rumormill_core::Protocol;
 use super::bounded::violation;
 use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
 use super::orders::write_kept;
-use super::rounds::{Rounds, Timing, catching};
+use super::rounds::{EARLY_FIRST_TIMERS, Rounds, Timing, catching};
 use super::{CheckError, ClusterCheck, within};
 use crate::durations::{Durations, rounds_of};
 use crate::exact::{Answer, Effort, Exact, Reward};
@@ -59,6 +59,8 @@ struct Distribution {
     timers: Durations<String>,
     /// The number of states of the model.
     states: usize,
+    /// Whether the first timers can fire while messages are in flight.
+    has_early_timers: bool,
 }
 
 impl Probabilities {
@@ -73,6 +75,13 @@ impl Probabilities {
     #[must_use]
     pub fn ever(&self) -> &Answer {
         &self.distribution.ever
+    }
+
+    /// Whether each order that matters was drawn. If an order has too many alternatives, `exact` keeps one, and
+    /// the numbers may then be wrong.
+    #[must_use]
+    pub fn covers_all_orders(&self) -> bool {
+        self.kept.is_empty()
     }
 
     /// The expected number of rounds. It is infinite unless the predicate holds with probability 1.
@@ -101,7 +110,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// printed result begins with a warning if timers of different durations have fired.
     ///
     /// The messages of the start and of the requests arrive after the first timers have fired, unless the check
-    /// assumes [`Delays::Short`](super::Delays::Short).
+    /// assumes short [`delays`](Self::delays).
     ///
     /// The protocol must have finitely many states; [`bound`](Self::bound) does not apply.
     ///
@@ -114,7 +123,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     #[doc(alias("probability", "expected"))]
     pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
         let goal = self.property_named(property)?;
-        let hosting = Hosting { cold_start: false, ..self.settings_for(MAX_NODES)? };
+        let assumptions = self.hosting.assumptions.for_lockstep();
+        let hosting = Hosting { cold_start: false, assumptions, ..self.settings_for(MAX_NODES)? };
         if self.rounds.crashes.is_some() {
             let reason = "`exact` has no faults but loss, unlike `simulate`";
             return Err(CheckError::Unsupported { setting: "crashes", reason });
@@ -126,7 +136,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             property: goal.name,
             nodes: hosting.nodes,
             conditions: Rounds { timing: Timing::Lockstep, ..self.rounds },
-            assumptions: hosting.assumptions,
+            assumptions,
             distribution,
             kept,
         })
@@ -216,6 +226,14 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
         // The scheduler has no choices, so the minimum and the maximum equal the uniform answer.
         let effort = if self.overlay.is_some() { OVERLAY_EFFORT } else { Effort::default() };
+        let has_race = |at: &HostedState<'_, X>| {
+            at.in_flight().next().is_some()
+                && at.locals().flat_map(|it| &it.timers).any(|it| it.is_due())
+        };
+        let mut first_states =
+            explored.graph.first().iter().map(|(state, _)| explored.graph.state(*state));
+        let has_early_timers =
+            !hosting.assumptions.timers_wait() && first_states.any(|it| world.look(it, has_race));
         let exact = Exact::new(&explored.graph, 1, effort);
         Ok(Distribution {
             within: exact.within_rounds(rounds).into_iter().map(|it| it.uniform).collect(),
@@ -223,6 +241,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             mean: exact.expected(Reward::Rounds).uniform,
             timers,
             states: explored.graph.states() as usize,
+            has_early_timers,
         })
     }
 
@@ -301,6 +320,7 @@ fn without_rounds<X: Protocol<ModelPeer>>(
         mean,
         timers: Durations::default(),
         states: first.states().count(),
+        has_early_timers: false,
     })
 }
 
@@ -315,6 +335,9 @@ impl fmt::Display for Probabilities {
         }
         writeln!(f, "  P(ever): {}", readable(ever))?;
         self.conditions.write_conditions(f, self.assumptions)?;
+        if self.distribution.has_early_timers {
+            f.write_str(EARLY_FIRST_TIMERS)?;
+        }
         self.kept.iter().try_for_each(|order| write_kept(f, *order))
     }
 }

@@ -77,7 +77,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - The protocol never accepts its requests, or never answers its calls.
     /// - A limit is reached, or a setting is invalid.
     pub fn explore(&self) -> Result<Summary, CheckError> {
-        self.explore_view_orders(self.model_settings()?)
+        self.explore_view_orders(self.model_settings()?).map_err(|error| self.review_advice(error))
     }
 
     /// Like [`explore`](Self::explore), for one treatment of the orders.

@@ -47,14 +47,15 @@ fn page(title: &str, body: &str) -> String {
 }
 
 fn counterexample(run: &Counterexample) -> String {
-    let Listing { lines, changes, views, states, notes } = &run.report.listing;
+    let Listing { lines, changes, views, states, notes, races } = &run.report.listing;
     let steps: String =
         lines.iter().zip(changes).map(|(line, changes)| step(line, changes)).collect();
     let ending = elements("p", &lines[changes.len()..]);
     let diagram = &run.diagram;
     let views = overlays(views);
     let states = section("Final states", states);
-    let notes = section("Notes", &Vec::from_iter(notes.iter().cloned().chain(run.notes())));
+    let notes =
+        section("Notes", &Vec::from_iter(notes.iter().chain(races).cloned().chain(run.notes())));
     format!(
         "<h3>Counterexample</h3><div class='told'><figure>{diagram}</figure>\
          <div class='story'><ol>{steps}</ol>{ending}</div></div>\

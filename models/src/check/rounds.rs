@@ -85,6 +85,10 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 }
 
+/// The note for rounds in which the first timers have overtaken messages.
+pub(super) const EARLY_FIRST_TIMERS: &str = "\n  note: the first timers fire before the messages of the start and \
+    of the requests arrive; with `delays`, they wait for these messages";
+
 /// Runs the user's code, and turns its panic into an error.
 pub(super) fn catching<T>(work: impl FnOnce() -> Result<T, CheckError>) -> Result<T, CheckError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|cause| {
@@ -153,6 +157,6 @@ impl Rounds {
         writeln!(f, "  scheduler: {}", self.describe_timing())?;
         writeln!(f, "  with: all requests at the start, {}", self.describe_faults())?;
         write!(f, "  without: a cold start, false suspicions, duplicates, restarts")?;
-        assumptions.for_safety().lines().try_for_each(|line| write!(f, "\n{line}"))
+        assumptions.lines().try_for_each(|line| write!(f, "\n{line}"))
     }
 }

@@ -48,7 +48,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         {
             return Err(CheckError::UndecidableLiveness(name));
         }
-        let Walks { counts, unwitnessed } = self.walk(hosting, seeds)?;
+        let Walks { counts, unwitnessed } =
+            self.walk(hosting, seeds).map_err(|error| self.review_advice(error))?;
         self.require_witnesses(unwitnessed)?;
         Ok(self.summary(Covered::Walks(counts)))
     }

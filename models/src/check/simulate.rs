@@ -68,7 +68,8 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         }
         let mut progress = ProgressPrinter::on_terminal();
         let counted = self.counted.as_ref().map(|it| it.name);
-        let mut timings = Timings::new(goal.name, self.rounds, self.hosting.assumptions, counted);
+        let mut timings =
+            Timings::new(goal.name, self.rounds, self.simulated_assumptions(), counted);
         for nodes in sizes {
             let total = seeds.end - seeds.start;
             let mut watch =
@@ -78,6 +79,13 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             }
         }
         Ok(timings)
+    }
+
+    fn simulated_assumptions(&self) -> Assumptions {
+        match self.rounds.timing {
+            Timing::Lockstep => self.hosting.assumptions.for_lockstep(),
+            Timing::Unsynchronised { .. } => self.hosting.assumptions.for_safety(),
+        }
     }
 
     fn validate_simulation(&self, sizes: &BTreeSet<u32>) -> Result<(), CheckError> {
@@ -147,7 +155,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         };
         let setting = self.setting(nodes, seed)?;
         let durations = (setting.clock == Clock::Lockstep).then(Durations::default);
-        let Assumptions { delays, ordered_links } = self.hosting.assumptions;
+        let Assumptions { delays, ordered_links } = self.simulated_assumptions();
         let pace = Pace {
             round: self.rounds.length()?,
             durations,
@@ -167,7 +175,13 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             let nodes = simulation.group().nodes().filter(|it| (counted.holds)(&it.protocol));
             Bias::new(nodes.count() as u32, live).expect("some node is spared")
         });
-        Ok(Run { rounds, share, in_degrees, timers })
+        Ok(Run {
+            rounds,
+            share,
+            in_degrees,
+            timers,
+            has_early_timers: simulation.has_early_timers(),
+        })
     }
 
     /// The first round after which the predicate holds, if there is one.
@@ -311,6 +325,8 @@ pub(super) struct Run {
     /// The in-degrees at the end, if the check has a topology.
     pub(super) in_degrees: Option<Distribution>,
     pub(super) timers: Durations<String>,
+    /// Whether a timer has fired in lockstep before the messages of the start or of a request arrived.
+    pub(super) has_early_timers: bool,
 }
 
 fn max_events(nodes: u32) -> u64 {

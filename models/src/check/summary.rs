@@ -120,6 +120,15 @@ impl Summary {
         }
     }
 
+    /// Whether the result is independent of the order of the first views, or has covered their other orders.
+    ///
+    /// If that order matters and has too many alternatives, `explore` keeps one, and may miss some runs. Assert
+    /// this in a test to notice such a fallback.
+    #[must_use]
+    pub fn covers_all_orders(&self) -> bool {
+        !self.keeps_view_order
+    }
+
     fn write_explored(&self, f: &mut fmt::Formatter<'_>, explored: &Explored) -> fmt::Result {
         const UNBOUNDED: &str = "any number of messages in flight";
         match explored {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use rumormill_core::Bias;
 
-use super::rounds::Rounds;
+use super::rounds::{EARLY_FIRST_TIMERS, Rounds};
 use super::simulate::Run;
 use super::topology::MAX_SHUFFLED_NODES;
 use crate::durations::Durations;
@@ -29,6 +29,7 @@ pub struct Timings {
     runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
     in_degrees: BTreeMap<u32, Distribution>,
     timers: Durations<String>,
+    has_early_timers: bool,
 }
 
 impl Timings {
@@ -47,6 +48,7 @@ impl Timings {
             runs: BTreeMap::new(),
             in_degrees: BTreeMap::new(),
             timers: Durations::default(),
+            has_early_timers: false,
         }
     }
 
@@ -55,6 +57,7 @@ impl Timings {
         if let Some(share) = run.share {
             self.shares.entry(nodes).or_default().insert(seed, share);
         }
+        self.has_early_timers |= run.has_early_timers;
         run.timers.add_to(&mut self.timers, String::clone);
         if let Some(in_degrees) = run.in_degrees {
             self.in_degrees.entry(nodes).or_default().merge(&in_degrees);
@@ -90,6 +93,14 @@ impl Timings {
     #[must_use]
     pub fn never(&self, nodes: u32) -> Option<usize> {
         Some(self.runs.get(&nodes)?.values().filter(|it| it.is_none()).count())
+    }
+
+    /// Whether each order was drawn. Among over 100 nodes without a topology, the views have only one order. That
+    /// matters if the protocol picks peers by position.
+    #[must_use]
+    pub fn covers_all_orders(&self) -> bool {
+        let has_topology = !self.in_degrees.is_empty();
+        has_topology || self.runs.keys().all(|nodes| *nodes <= MAX_SHUFFLED_NODES)
     }
 
     /// A row for each run, with the columns `nodes`, `seed` and `rounds`. That cell is empty if
@@ -193,8 +204,10 @@ impl fmt::Display for Timings {
         }
         self.write_shares(f)?;
         self.conditions.write_conditions(f, self.assumptions)?;
-        let has_topology = !self.in_degrees.is_empty();
-        if !has_topology && self.runs.keys().any(|nodes| *nodes > MAX_SHUFFLED_NODES) {
+        if self.has_early_timers {
+            f.write_str(EARLY_FIRST_TIMERS)?;
+        }
+        if !self.covers_all_orders() {
             write!(
                 f,
                 "\n  note: among over {MAX_SHUFFLED_NODES} nodes, the views have only one order; that matters if \

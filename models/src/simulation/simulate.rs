@@ -89,6 +89,8 @@ pub struct Simulation<X: Protocol<u32>> {
     newcomer: Option<Newcomer<X>>,
     /// The random numbers for the victims and times of faults.
     fault_draws: Source,
+    /// Whether a timer has fired in lockstep while messages from before its cycle were in flight.
+    has_early_timers: bool,
 }
 
 impl<X: Protocol<u32>> Simulation<X> {
@@ -136,8 +138,18 @@ impl<X: Protocol<u32>> Simulation<X> {
         let mut group = Group::new();
         nodes.into_iter().for_each(|node| group.admit(node));
         let effects = Effects::new();
-        let mut simulation =
-            Self { clock, period, group, draws, effects, driver, faults, newcomer, fault_draws };
+        let mut simulation = Self {
+            clock,
+            period,
+            group,
+            draws,
+            effects,
+            driver,
+            faults,
+            newcomer,
+            fault_draws,
+            has_early_timers: false,
+        };
         for node in 0..simulation.group.born() {
             simulation.start(node, observer);
         }

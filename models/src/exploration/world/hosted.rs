@@ -61,6 +61,7 @@ pub(crate) use fair_run::{FairRuns, Restless};
 pub(crate) use node::{FirstView, HostedNode, Input, note_contact, take_reads_view};
 pub(crate) use random_walk::{Finding, WalkCounts};
 pub(crate) use safety::{Failure, SafetyProperties, Violation};
+pub(crate) use timeliness::MAX_DELIVERIES;
 pub(crate) use unbounded::{Undecided, Verdict};
 pub(crate) use variants::Variants;
 

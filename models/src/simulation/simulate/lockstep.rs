@@ -63,6 +63,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         let earlier = mem::take(&mut self.driver.wave);
         for node in 0..self.group.born() {
             while let Some(timer) = self.due(node) {
+                self.has_early_timers |= !earlier.is_empty();
                 self.fire(node, timer, observer);
             }
         }
@@ -115,6 +116,10 @@ impl<X: Protocol<u32>> Simulation<X> {
                 self.deliver(to, from, message, observer);
             }
         }
+    }
+
+    pub(crate) fn has_early_timers(&self) -> bool {
+        self.has_early_timers
     }
 
     /// The durations of the timers so far, if they are recorded.

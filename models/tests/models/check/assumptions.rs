@@ -251,6 +251,15 @@ fn a_timeout_that_a_loss_explains_gets_no_advice() {
 }
 
 #[test]
+fn a_race_that_the_bug_does_not_need_gets_no_advice() {
+    // Nothing cancels this timeout, so it fires with or without the messages in flight.
+    let check = toys(Habit::Echoes { copies: 0, counts: false, has_timeout: true }).request(1, ());
+    assert!(
+        !refuted(never_flags(check), &["Timeout fires", "still in flight"]).contains("rules out")
+    );
+}
+
+#[test]
 fn messages_that_starve_a_timer_give_no_verdict() -> Outcome {
     let echoes = |copies, counts, has_timeout| {
         toys(Habit::Echoes { copies, counts, has_timeout }).request(1, ()).delays(Delays::Short)
@@ -340,8 +349,17 @@ fn rounds_with_short_delays_deliver_a_request_before_its_timeout() -> Outcome {
         let check = toys(Habit::ProbesOnce { at_start: false, timeout: 50 }).request(1, ());
         check.delays(delays).sometimes("goal", |cluster| flags(cluster) > 0)
     }
-    for (delays, probability) in [(Delays::Unlimited, 1_u8), (Delays::Short, 0)] {
-        assert_eq!(check(delays).exact("goal", 0)?.ever().to_string(), probability.to_string());
+    for (delays, probability) in
+        [(Delays::Unlimited, 1_u8), (Delays::EventuallyShort, 0), (Delays::Short, 0)]
+    {
+        let answer = check(delays).exact("goal", 0)?;
+        assert_eq!(answer.ever().to_string(), probability.to_string());
+        for text in [answer.to_string(), check(delays).simulate("goal", [2], 0..1)?.to_string()] {
+            has_parts(
+                text,
+                &[if probability == 1 { "the first timers fire before" } else { RULE }],
+            );
+        }
         assert_frequency(&check(delays), 2, probability.into())?;
     }
     Ok(())

@@ -190,7 +190,7 @@ fn with_goal<P: Peer>(seed: u32, names: Names) -> ClusterCheck<P, Named> {
 fn distribution(check: &ClusterCheck<ModelPeer, Named>) -> Result<(String, f64), CheckError> {
     let answer = check.exact("goal", 4)?;
     let text = answer.to_string();
-    assert!(!text.contains("only one order"), "{text}");
+    assert!(answer.covers_all_orders(), "{text}");
     // The warning about durations names the timers.
     let (_, numbers) = text.split_once("rounds until").expect("a heading");
     Ok((numbers.into(), answer.ever().approximately().expect("a probability")))
@@ -230,7 +230,7 @@ fn reachable(check: ClusterCheck<ModelPeer, Named>) -> Result<BTreeSet<Vec<Table
         true
     });
     let summary = check.explore()?;
-    assert!(summary.covers_unbounded_network() && !summary.to_string().contains("only one order"));
+    assert!(summary.covers_unbounded_network() && summary.covers_all_orders());
     Ok(seen.lock().expect("no panic").clone())
 }
 

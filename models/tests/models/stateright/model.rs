@@ -186,6 +186,7 @@ fn a_cluster_check_hands_out_its_model() -> Result<(), CheckError> {
         .eventually_always("fair", |_| false)
         .eventually_always_if_random("random", |_| false)
         .eventually_silent("silent", |()| true);
+    let check = check.in_flight(2);
     let model = check.stateright_model()?;
     assert_eq!(names(model.undecided()), ["fair", "random", "silent"]);
     model.checker().spawn_bfs().join().assert_properties();

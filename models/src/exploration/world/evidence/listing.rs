@@ -33,6 +33,8 @@ pub(crate) struct Listing {
     pub(crate) states: Vec<String>,
     /// Caveats and hints, which are printed last.
     pub(crate) notes: Vec<String>,
+    /// Further notes, on the steps that an assumption about the network would rule out.
+    pub(crate) races: Vec<String>,
 }
 
 /// The view of each running node.
@@ -74,6 +76,7 @@ impl Engine {
     ) -> Result<Listing, ExecutionError> {
         let execution = self.execution_through(classes, back_to, IdleTimers::All)?;
         let mut notes = self.caveats(&execution, evidence)?;
+        let mut races = Vec::new();
         if let Some(hosting) = self.rules.hosting {
             notes.extend(self.moved_nodes(&execution.end));
             match evidence {
@@ -88,12 +91,10 @@ impl Engine {
             }
             notes.extend(hosting.assumptions.lines());
             if matches!(evidence, Evidence::Counterexample | Evidence::FairCounterexample) {
-                notes.extend(
-                    hosting.races(&self.render_steps(&execution.happened)?, execution.back_to),
-                );
+                races = hosting.races(&self.render_steps(&execution.happened)?, execution.back_to);
             }
         }
-        Ok(Listing { notes, ..self.listing(&execution)? })
+        Ok(Listing { notes, races, ..self.listing(&execution)? })
     }
 
     /// Builds the listing of an execution, without caveats.
@@ -110,6 +111,7 @@ impl Engine {
             views: self.views_after_each(&execution.happened),
             states: self.states(&execution.end),
             notes: Vec::new(),
+            races: Vec::new(),
         })
     }
 
@@ -216,6 +218,10 @@ impl fmt::Display for Listing {
                 write!(f, "\n       {change}")?;
             }
         }
-        self.states.iter().chain(&self.notes).try_for_each(|line| write!(f, "\n{line}"))
+        self.states
+            .iter()
+            .chain(&self.notes)
+            .chain(&self.races)
+            .try_for_each(|line| write!(f, "\n{line}"))
     }
 }

@@ -14,7 +14,7 @@ use crate::world::nodes::steps::Steps;
 use crate::world::{Engine, Kind, State, Successors, WorldError};
 
 /// An exchange of messages counts as endless if it has this many deliveries.
-pub(super) const MAX_DELIVERIES: usize = 1000;
+pub(crate) const MAX_DELIVERIES: usize = 1000;
 
 /// What a state's network holds, and what waits for it.
 pub(crate) struct Traffic {

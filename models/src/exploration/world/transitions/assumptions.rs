@@ -50,6 +50,11 @@ impl Assumptions {
         }
     }
 
+    /// The assumptions of lockstep rounds. Only their first timers can be early, so both strengths are alike.
+    pub(crate) fn for_lockstep(self) -> Self {
+        if self.timers_wait() { Self { delays: Delays::Short, ..self } } else { self }
+    }
+
     /// An indented line for each assumption.
     pub(crate) fn lines(self) -> impl Iterator<Item = String> {
         const RULE: &str = "a timer fires only if the network has been empty since it was set";
