@@ -175,12 +175,13 @@
 //! | `encryption` | keys for `Endpoint`, also in `no_std` |
 //! | `node` | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
 //! | `tls` | `node`, and the module `cluster::tls`: mutual TLS; with `agent`, HTTPS |
+//! | `srv` | `node`, and seeds from DNS SRV records |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
 //! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol; with `cli`, its subcommand |
 //! | `suites` | `models`, and the module `suites`: the properties and seeded bugs of the built-in protocols |
 //! | `cli` | the `rumormill` command with the subcommands that run and operate nodes |
-//! | `command` (default) | all subcommands, and all of the above |
+//! | `command` (default) | all subcommands, and all of the above except `srv` |
 //!
 #![cfg_attr(not(feature = "node"), doc = "[`Cluster`]: #features")]
 #![cfg_attr(not(feature = "agent"), no_std)]

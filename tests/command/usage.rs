@@ -142,3 +142,10 @@ fn a_tag_that_looks_like_several_gets_a_warning() {
         assert_eq!(checked.err.contains("is a single tag"), is_suspect, "{checked:?}");
     }
 }
+
+#[test]
+#[cfg(not(feature = "srv"))]
+fn a_seed_from_srv_records_names_the_missing_feature() {
+    let refused = finish(&["run", "--check-config", "--join", "dnssrv+_gossip._udp.example.org"]);
+    assert!(refused.code == Some(2) && refused.err.contains("the feature `srv`"), "{refused:?}");
+}

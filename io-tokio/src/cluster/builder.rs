@@ -253,7 +253,7 @@ impl ClusterBuilder {
     }
 
     /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds bootstraps a new
-    /// cluster. Its own address is ignored.
+    /// cluster. Its own address is ignored. With the feature `srv`, `dnssrv+NAME` adds the targets of [SRV records](Seed::Srv).
     pub fn seed(self, seed: impl ToString) -> Self {
         self.seeds([seed])
     }

@@ -45,7 +45,9 @@ impl Resolver {
         for seed in seeds {
             match seed {
                 Seed::Address(address) => addresses.push(address),
-                Seed::Name(text) => names.push(Name { text, addresses: Vec::new(), error: None }),
+                Seed::Name(text) | Seed::Srv(text) => {
+                    names.push(Name { text, addresses: Vec::new(), error: None })
+                }
             }
         }
         Self { network, addresses, names }

@@ -1,4 +1,4 @@
-//! Parses *seeds*, the addresses or host names through which a node joins its cluster.
+//! Parses *seeds*, the addresses or DNS names through which a node joins its cluster.
 
 use std::fmt::{self, Display};
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
@@ -8,8 +8,9 @@ use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::addresses::{AddressError, check_seed};
+use super::srv;
 
-/// A member to join through: an IP address or a host name, and a port.
+/// A member to join through: an IP address or a host name, and a port. Or the name of SRV records.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(into = "String")]
 #[non_exhaustive]
@@ -18,6 +19,9 @@ pub enum Seed {
     Address(SocketAddr),
     /// A host name, a colon and a port. Each of its addresses is a seed, and it is resolved again at least once a minute.
     Name(String),
+    /// `dnssrv+NAME`, or `dnssrv+NAME@IP:PORT` to ask a particular DNS server. Each target of the name's SRV
+    /// records is a seed, and they are resolved again at least once a minute. Needs the feature `srv`.
+    Srv(String),
 }
 
 /// The error of parsing a [`Seed`]. Its message says how to correct the input.
@@ -33,7 +37,7 @@ impl Seed {
     pub fn check(&self, bind: SocketAddr) -> Result<(), AddressError> {
         match self {
             Self::Address(address) => check_seed(*address, bind),
-            Self::Name(_) => Ok(()),
+            Self::Name(_) | Self::Srv(_) => Ok(()),
         }
     }
 }
@@ -50,6 +54,15 @@ fn seed(text: &str) -> Result<Seed, String> {
     if let Some(address) = text.parse().ok().or_else(|| bracketed_ipv4(text)) {
         return Ok(Seed::Address(address));
     }
+    if let Some(query) = text.strip_prefix(srv::PREFIX) {
+        if !cfg!(feature = "srv") {
+            return Err(
+                "this build cannot look up SRV records; build rumormill with the feature `srv`"
+                    .into(),
+            );
+        }
+        return srv::Query::parse(query).map(|_| Seed::Srv(text.into()));
+    }
     if let Some((scheme, _)) = text.split_once("://") {
         return Err(format!(
             "leave out `{scheme}://`; give a host and a port, such as node-1:7101"
@@ -64,6 +77,9 @@ fn seed(text: &str) -> Result<Seed, String> {
             Ok(1..) => Ok(Seed::Name(text.into())),
             _ => Err(format!("give a port from 1 to 65535, such as {host}:7101")),
         },
+        None if is_name(text) && text.starts_with('_') => {
+            Err(format!("for SRV records, write {}{text}", srv::PREFIX))
+        }
         None if is_name(text) => Err(format!("add the port, such as {text}:7101")),
         _ => Err(missing(text).unwrap_or_else(|| {
             "give an IP address or a host name, and a port, such as 127.0.0.1:7101 or node-1:7101".into()
@@ -80,7 +96,7 @@ fn bracketed_ipv4(text: &str) -> Option<SocketAddr> {
 
 /// Whether this can be a host name. A numeric last label is rejected, since it suggests a malformed
 /// IP address.
-fn is_name(host: &str) -> bool {
+pub(super) fn is_name(host: &str) -> bool {
     let is_of_name = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     let last = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
     host.chars().all(is_of_name) && last.chars().any(|c| !c.is_ascii_digit())
@@ -117,7 +133,7 @@ impl Display for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Address(address) => address.fmt(f),
-            Self::Name(name) => name.fmt(f),
+            Self::Name(name) | Self::Srv(name) => name.fmt(f),
         }
     }
 }
@@ -157,6 +173,7 @@ mod tests {
             ("home", "add the port, such as home:7101"),
             ("home:0", "give a port from 1 to 65535, such as home:7101"),
             ("home:http", "give a port"),
+            ("_gossip._udp.home", "write dnssrv+_gossip._udp.home"),
             ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
             ("10.0.0.300:7101", "give an IP address or a host name"),
             ("127.0.0.1:70000", "give an IP address or a host name"),
@@ -167,6 +184,15 @@ mod tests {
         ] {
             let error = seed(wrong).expect_err(wrong);
             assert!(error.contains(advice), "{wrong}: {error}");
+        }
+    }
+
+    #[test]
+    fn srv_records_need_their_feature() {
+        let text = "dnssrv+_gossip._udp.home";
+        match seed(text) {
+            Ok(read) => assert!(cfg!(feature = "srv") && read == Seed::Srv(text.into())),
+            Err(error) => assert!(!cfg!(feature = "srv") && error.contains("the feature `srv`")),
         }
     }
 

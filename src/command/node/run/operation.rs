@@ -122,7 +122,7 @@ pub(super) fn serve_control_socket(
 /// Validates a value of `--http-host`.
 pub(super) fn check_host(name: &str) -> Result<()> {
     let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
-    if !is_address && format!("{name}:80").parse::<Seed>().is_err() {
+    if !is_address && !matches!(format!("{name}:80").parse(), Ok(Seed::Name(_))) {
         bail!(
             "`{name}` in --http-host is not a host name; give one without scheme, port and path, such as \
              node-1.example.org"

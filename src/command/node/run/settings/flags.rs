@@ -52,7 +52,7 @@ pub(super) struct Flags {
     pub(super) advertise: Option<String>,
     /// A seed: a node through which to join; may be repeated
     ///
-    /// An address or a host name. --peer is an earlier name of this flag.
+    /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). --peer is an earlier name of this flag.
     #[arg(long, alias = "peer", value_name = "HOST:PORT")]
     #[arg(help_heading = CLUSTER)]
     #[serde(default, alias = "peers", deserialize_with = "list")]
