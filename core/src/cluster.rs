@@ -39,12 +39,12 @@ pub use builder::{EndpointBuilder, StartError};
 pub use capabilities::Capability;
 #[doc(hidden)]
 pub use config::Limits;
-pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
+pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset, Scheduler};
 pub use endpoint::{Endpoint, Output};
 #[doc(hidden)]
 pub use event::queue::EventQueue;
 pub use event::{Event, Warning};
-pub use lifecycle::{ForgetError, NotReady, Stale};
+pub use lifecycle::{ForgetError, ForgetRule, NotReady, Stale};
 pub use member::{Links, Member, MemberState};
 pub use metrics::{ConfirmationCounts, Metrics};
 pub use requirement::{All, Recipients, Requirement, tag};

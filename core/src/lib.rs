@@ -163,6 +163,9 @@ pub mod unstable {
     pub mod path {
         pub use crate::protocols::path::*;
     }
+    pub mod pruning {
+        pub use crate::protocols::pruning::*;
+    }
     pub mod reachability {
         pub use crate::cluster::endpoint::incompleteness::*;
     }

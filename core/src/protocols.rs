@@ -19,7 +19,7 @@
 //! |---|---|
 //! | joining and leaving | `lifecycle`, `departure` |
 //! | detecting many failures at once | `roll_call` |
-//! | expiry and replacement of failed members | `ages`, `replacement` |
+//! | expiry and replacement of failed members | `ages`, `replacement`, `pruning` |
 //! | whether a replica of the map is current | `currency` |
 //! | relay trees, and batches of many senders' updates | `fanout`, `collecting` |
 //! | moving shards | `handover` |
@@ -49,6 +49,7 @@ pub(crate) mod negotiation;
 pub mod neighbor_management;
 pub(crate) mod path;
 pub mod periodic_gossip;
+pub(crate) mod pruning;
 pub mod queries;
 pub mod random_walk;
 pub mod reach;

@@ -263,7 +263,16 @@ BUGS = {
         "Some(cx.now + 2 * interval)",
     ),
     "a-joiner-replaces-no-member": Bug(
-        "cluster/turnover/replacement.rs", "!config.replace_crashed", "true"
+        "cluster/turnover/replacement.rs", "!config.replaces_crashed()", "true"
+    ),
+    "a-minority-forgets-unlisted-members": Bug(
+        "protocols/pruning.rs", "2 * (others + 1) > self.listed", "true"
+    ),
+    "no-node-looks-up-the-seeds": Bug(
+        "protocols/pruning.rs", "self.is_older(it, self.settings.lag)", "false"
+    ),
+    "a-retention-always-needs-a-majority": Bug(
+        "cluster/lifecycle/forgetting.rs", "is_connected || may_be_last", "false"
     ),
     "a-departure-is-left-to-gossip": Bug(
         "cluster/turnover.rs", "cx.view.list().is_some()", "false"

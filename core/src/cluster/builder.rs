@@ -256,14 +256,16 @@ impl EndpointBuilder {
         let members =
             predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
         let members = members.cloned().unwrap_or_default();
-        let warning = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
+        let foreign = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
+        let is_contradictory = snapshot.is_some() && config.scheduler.is_some();
+        let warnings = [foreign, is_contradictory.then_some(super::Warning::StorageUnderScheduler)];
         let system_time = Duration::from_millis(id.epoch().0);
         let id = members.successor(id, &config.name);
         let request = members.start((id, &config.name), seed_ids().collect());
         // The endpoint stays inside the `Result`, since each move leaves a copy of it on the stack.
         let mut assembled = self.assemble(id, entropy, now, system_time);
         if let Ok(endpoint) = &mut assembled {
-            endpoint.start(request, warning);
+            endpoint.start(request, warnings.into_iter().flatten());
         }
         assembled
     }

@@ -34,6 +34,9 @@ pub const MAX_MEMBERS: u32 = 5000;
 /// The default [retention](Config::member_retention), in probe intervals.
 const RETENTION: u32 = 7200;
 
+/// The default retention under a [scheduler](Config::scheduler).
+const SCHEDULED_RETENTION: Duration = Duration::from_secs(120);
+
 /// The allowed retentions, in probe intervals. A retention must exceed the longest suspicion
 /// timeout of any preset, which is 40 intervals. It must also fit into the member list's 16-bit
 /// counter.
@@ -118,7 +121,7 @@ pub struct Config {
     /// size. A client uses its seed's setting. Default: none.
     pub expected_size: Option<u32>,
     /// How long failed and departed members stay on the member list: 60 to 65,535 probe intervals.
-    /// Default: 7,200.
+    /// Default: 7,200, or two minutes with a [`scheduler`](Self::scheduler).
     ///
     /// A value below the default has two further effects. The retention timer runs only while the
     /// node sees a majority. When the timer expires, the member is
@@ -130,6 +133,14 @@ pub struct Config {
     /// that a majority answers the new member. Give all members the same value. Default: a failed
     /// member counts until its retention ends.
     pub replace_crashed: bool,
+    /// Declares that a scheduler starts and stops the members, and that none returns with its disk. The
+    /// cluster then recovers by itself when crashed members have taken its majority away. Give all members
+    /// the same value. Default: none.
+    ///
+    /// Either value implies [`replace_crashed`](Self::replace_crashed), and changes the default of
+    /// [`member_retention`](Self::member_retention) to two minutes, or to 60 probe intervals if that is
+    /// longer. The setting has no effect on a client, or in an overlay.
+    pub scheduler: Option<Scheduler>,
     /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
     pub overlay: Option<OverlayConfig>,
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
@@ -219,6 +230,10 @@ pub struct Config {
     #[doc(hidden)]
     #[serde(skip)]
     pub short_segments: bool,
+    /// Keeps `scheduler` from implying `replace_crashed`. The agent sets this for an explicit `false`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub keeps_crashed: bool,
 }
 
 /// The network between the nodes.
@@ -233,6 +248,25 @@ pub enum Preset {
     Local,
     /// Round trips of up to a second: a probe every two seconds.
     Wide,
+}
+
+/// What the seeds say about the processes that a [scheduler](Config::scheduler) runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Scheduler {
+    /// The seeds list the advertised address of every process, and are at most 30 s out of date. A
+    /// headless Service with `publishNotReadyAddresses` is such a list.
+    ///
+    /// A node forgets a failed member that the list lacks, once more than half of the list has answered
+    /// that node since the failure. The driver of an [`Endpoint`](super::Endpoint) must answer
+    /// [`Event::SeedsWanted`](super::Event::SeedsWanted).
+    CompleteSeeds,
+    /// The seeds may lack processes. The retention then runs even without a majority, so **a partition
+    /// that outlasts the retention can leave two sides with a majority**.
+    ///
+    /// A paused node counts no time. A lone node counts time only if its `expected_size` is 1.
+    PartialSeeds,
 }
 
 /// The settings of a partial view.
@@ -317,6 +351,7 @@ impl From<Preset> for Config {
             expected_size: None,
             member_retention: None,
             replace_crashed: false,
+            scheduler: None,
             overlay: None,
             client: false,
             map_capacity: 512 << 20,
@@ -333,6 +368,7 @@ impl From<Preset> for Config {
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
             short_segments: false,
+            keeps_crashed: false,
         }
     }
 }
@@ -426,6 +462,24 @@ impl Config {
         self.probe_interval.unwrap_or_else(|| TICK * self.preset.membership().period.0)
     }
 
+    /// Whether `replace_crashed` is set or implied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replaces_crashed(&self) -> bool {
+        self.replace_crashed || self.scheduler.is_some() && !self.keeps_crashed
+    }
+
+    /// The `member_retention` that is set or implied.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn chosen_retention(&self) -> Option<Duration> {
+        let intervals = |count: &u32| self.probe_interval().saturating_mul(*count);
+        let implied = |_| {
+            SCHEDULED_RETENTION.clamp(intervals(RETENTIONS.start()), intervals(RETENTIONS.end()))
+        };
+        self.member_retention.or_else(|| self.scheduler.map(implied))
+    }
+
     pub(super) fn budget(&self) -> MemoryBudget {
         MemoryBudget(self.memory_limit)
     }
@@ -451,7 +505,7 @@ impl Config {
 
     fn retained_intervals(&self) -> u32 {
         let interval = self.probe_interval().as_nanos().max(1);
-        self.member_retention
+        self.chosen_retention()
             .map_or(RETENTION, |it| (it.as_nanos() / interval).try_into().unwrap_or(u32::MAX))
     }
 

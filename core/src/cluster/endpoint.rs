@@ -150,11 +150,11 @@ impl Endpoint {
         }
     }
 
-    /// Takes the first steps of a new node, and reports the builder's `warning`.
+    /// Takes the first steps of a new node, and reports the builder's `warnings`.
     pub(super) fn start(
         &mut self,
         request: lifecycle::Request<SocketPeer>,
-        warning: Option<super::Warning>,
+        warnings: impl Iterator<Item = super::Warning>,
     ) {
         if let Some(budget) = self.host.budget() {
             self.recordable().for_each(|(section, machine)| machine.record(section, &budget));
@@ -163,15 +163,14 @@ impl Endpoint {
         self.set_key_storage(Storage::Application);
         let (services, cx) = &mut self.parts();
         services.map.start(cx);
+        services.turnover.start(cx);
         self.request_lifecycle(request);
         // Run the initial housekeeping, except for the map. The map's housekeeping depends on
         // whether the node has seeds, and the caller may still add seeds before the first timeout.
         self.view.review(&mut self.events);
         let (services, cx) = &mut self.parts();
         services.broadcast.review(cx);
-        if let Some(warning) = warning {
-            self.events.warn(warning);
-        }
+        warnings.for_each(|warning| self.events.warn(warning));
     }
 
     /// The identity of this node.

@@ -20,7 +20,9 @@ use super::hosting::Problem;
 use super::map::WriteId;
 use super::reachability::Reachability;
 use super::topics::PublicationId;
-use super::{Capability, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
+use super::{
+    Capability, ForgetRule, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size,
+};
 use crate::SocketPeer;
 use crate::driver::Mismatch;
 use crate::protocols::key_rotation::{Change, OperationId};
@@ -191,6 +193,20 @@ pub enum Event {
     /// The result of [`Endpoint::test_reachability`](super::Endpoint::test_reachability). `Cluster`
     /// returns it instead.
     Reachability(Box<Reachability>),
+    /// This node has made the cluster forget a failed member, without an operator. The other nodes get only
+    /// [`Left`](Self::Left).
+    ///
+    /// This is meant for a log, and is no membership event: the member may have failed before this node joined.
+    #[non_exhaustive]
+    Forgot {
+        /// The member.
+        member: Member,
+        /// The rule that the node has applied.
+        rule: ForgetRule,
+    },
+    /// Look up the [complete seeds](super::Scheduler::CompleteSeeds) anew, and call
+    /// [`Endpoint::report_seeds`](super::Endpoint::report_seeds). `Cluster` handles this itself.
+    SeedsWanted,
 }
 
 /// A problem that the node cannot solve itself. Its text says what to check.
@@ -487,6 +503,19 @@ pub enum Warning {
     /// The socket that the application has supplied has returned this error. At most once a minute.
     #[error("the supplied socket has failed: {0}; the node keeps trying it")]
     SocketFailed(String),
+    /// The [complete seeds](super::Scheduler::CompleteSeeds) still lack this node's advertised address, although
+    /// the node has run for 30 s. At most once a minute.
+    #[error(
+        "the seeds lack this node's address {0}, so it forgets no member by them; make the seeds list the \
+         advertised address of every process, or set scheduler to partial-seeds"
+    )]
+    MissingFromSeeds(SocketAddr),
+    /// The node has both storage and a [`scheduler`](super::Config::scheduler). Emitted at the start.
+    #[error(
+        "scheduler is meant for members that never return with their disks, but this node has a data directory; \
+         the cluster stops waiting for a member that is down for long, so remove one of the two settings"
+    )]
+    StorageUnderScheduler,
 }
 
 /// Displays a duration in the largest unit that gives a value of at least 2, such as `90 min` or

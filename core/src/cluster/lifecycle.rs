@@ -25,7 +25,7 @@ use core::time::Duration;
 
 pub(super) use self::view::LifecycleView;
 pub(super) use absent::StoredMembers;
-pub use forgetting::ForgetError;
+pub use forgetting::{ForgetError, ForgetRule};
 pub use freshness::Stale;
 pub(super) use outage::Severity;
 pub use readiness::NotReady;
@@ -359,7 +359,9 @@ impl Lifecycle {
         transport: &mut Transport,
         members: &[Member],
     ) {
-        for some in members.chunks(MAX_RECORDS.min(view.config.membership().room() / RECORD)) {
+        let capacity = MAX_RECORDS.min(view.config.membership().room() / RECORD);
+        // An even number keeps the two records of a forgotten member in one datagram.
+        for some in members.chunks(capacity - capacity % 2) {
             self.connectivity.is_isolated = false;
             transport.send(
                 view.now,

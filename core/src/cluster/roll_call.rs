@@ -46,7 +46,9 @@ pub(super) fn send_last_calls(view: &NodeView, transport: &mut Transport) {
 
 impl RollCall {
     pub(super) fn new(view: &NodeView, seed: u64) -> Self {
-        let machine = Machine::new(Settings::beside(view.config.membership()));
+        let list = view.config.membership();
+        let numbers = super::turnover::PRUNING_NUMBERS.start - list.numbers;
+        let machine = Machine::new(Settings { numbers, ..Settings::beside(list) });
         let next_recall = usize::from(seed as u16);
         Self { machine, host: Host::new(TICK, seed), is_outnumbered: false, next_recall }
     }

@@ -1,18 +1,23 @@
-//! Drives the three protocols that keep a cluster available while its members come and go. They run
+//! Drives the protocols that keep a cluster available while its members come and go. They run
 //! next to the member list, and only on a node that has one.
 //!
 //! - [`departure`] tells every member that this node leaves.
 //! - [`ages`] lets the entries of failed and departed members expire on time on every node.
 //! - [`replacement`] lets this node take the place of a crashed member.
+//! - [`pruning`] forgets the failed members that a scheduler no longer lists.
 
 mod ages;
+pub(super) mod crashes;
 mod departure;
+mod pruning;
 mod replacement;
 
 use core::time::Duration;
 
 use self::ages::AgeFetcher;
 use self::departure::Announcement;
+pub(super) use self::pruning::NUMBERS as PRUNING_NUMBERS;
+use self::pruning::Pruner;
 use self::replacement::Replacer;
 use super::Message;
 use super::context::Cx;
@@ -32,6 +37,7 @@ pub(super) struct Turnover {
     departure: Announcement,
     pub(super) ages: AgeFetcher,
     pub(super) replacement: Replacer,
+    pub(super) pruning: Option<Pruner>,
 }
 
 impl Turnover {
@@ -40,6 +46,13 @@ impl Turnover {
             departure: Announcement::new(),
             ages: AgeFetcher::new(&view.config),
             replacement: Replacer::new(seed),
+            pruning: Pruner::new(view, !seed),
+        }
+    }
+
+    pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
+        if let Some(pruning) = &mut self.pruning {
+            pruning.protocol.step(cx, Event::Start);
         }
     }
 
@@ -49,6 +62,9 @@ impl Turnover {
         self.departure.on_list_message(cx, from, message);
         self.ages.on_list_message(cx, from, message);
         self.replacement.on_list_message(cx, from, message);
+        if let Some(pruning) = &mut self.pruning {
+            pruning.on_list_message(cx, from, message);
+        }
     }
 
     /// Notes that a frame has arrived from `member`.
@@ -71,12 +87,14 @@ impl Turnover {
         }
     }
 
-    pub(super) fn recordable(&mut self) -> [(Section, &mut dyn Recordable); 3] {
-        [
+    pub(super) fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
+        let always: [(_, &mut dyn Recordable); _] = [
             (Section::built_in("departure"), &mut self.departure.protocol),
             (Section::built_in("ages"), &mut self.ages.protocol),
             (Section::built_in("replacement"), &mut self.replacement.protocol),
-        ]
+        ];
+        let pruning = self.pruning.as_mut().map(|it| -> &mut dyn Recordable { &mut it.protocol });
+        always.into_iter().chain(pruning.map(|it| (Section::built_in("pruning"), it)))
     }
 
     pub(super) fn is_announcing(&self) -> bool {
@@ -86,12 +104,16 @@ impl Turnover {
 
 impl Service for Turnover {
     fn deadline(&self, view: &NodeView) -> Option<Duration> {
-        self.departure.deadline(view).into_iter().chain(self.ages.deadline()).min()
+        let pruning = self.pruning.as_ref().and_then(|it| it.protocol.host.deadline());
+        self.departure.deadline(view).into_iter().chain(self.ages.deadline()).chain(pruning).min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         self.departure.on_timeout(cx);
         self.ages.on_timeout(cx);
+        if let Some(pruning) = &mut self.pruning {
+            pruning.protocol.fire_timers(cx);
+        }
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
@@ -99,6 +121,21 @@ impl Service for Turnover {
         if let Some(change) = change.of_neighbors() {
             self.departure.protocol.on_neighbor(cx, change);
             self.replacement.protocol.on_neighbor(cx, change);
+        }
+        if let Some(pruning) = &mut self.pruning {
+            pruning.on_member(cx, change);
+        }
+    }
+
+    fn review_members(&mut self, cx: &mut Cx<'_>) {
+        if let Some(pruning) = &mut self.pruning {
+            pruning.review_members(cx);
+        }
+    }
+
+    fn review(&mut self, cx: &mut Cx<'_>) {
+        if let Some(pruning) = &mut self.pruning {
+            pruning.review(cx);
         }
     }
 }

@@ -6,7 +6,7 @@ use std::iter;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use rumormill_core::cluster::{Config, Endpoint, Event, MemberState, NotReady, Warning};
+use rumormill_core::cluster::{Config, Endpoint, Event, MemberState, NotReady, Scheduler, Warning};
 use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::{Epoch, SocketPeer};
 
@@ -305,5 +305,31 @@ fn a_node_without_the_family_of_the_members_stays_out_and_names_the_cause() {
         network.assert_refused(2, NotReady::SeedElsewhere(ipv4(0)));
         network.nodes.pop();
         network.assert_whole();
+    }
+}
+
+#[test]
+fn a_balancer_among_complete_seeds_is_not_counted_as_a_process() {
+    for mut network in Network::both(|from| (from + 1) % 2) {
+        for _ in 0..4 {
+            let config = config(|it| it.scheduler = Some(Scheduler::CompleteSeeds));
+            network.add(ipv4, &[BALANCER, ipv4(0)], config);
+        }
+        network.pass(secs(30));
+        network.nodes.truncate(2);
+        // The last process has not started, so the two survivors are two of three.
+        let listed = [BALANCER, ipv4(0), ipv4(1), ipv4(9)];
+        for _ in 0..60 {
+            network.pass(secs(1));
+            for node in &mut network.nodes {
+                if iter::from_fn(|| node.poll_event()).any(|it| it == Event::SeedsWanted) {
+                    node.report_seeds(network.now, &listed, network.now);
+                }
+            }
+        }
+        for node in &network.nodes {
+            let states = node.members().into_iter().map(|it| it.state());
+            assert_eq!(states.filter(|it| *it == MemberState::Left).count(), 2);
+        }
     }
 }

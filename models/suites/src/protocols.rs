@@ -24,6 +24,7 @@ mod negotiation;
 mod neighbors;
 mod path;
 mod periodic_gossip;
+mod pruning;
 mod queries;
 mod random_walk;
 mod reach;
@@ -81,6 +82,7 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Graceful departure", departure::suites()),
         ("Ages of departed members", ages::suites()),
         ("Replacement of crashed members", replacement::suites()),
+        ("Pruning of unlisted members", pruning::suites()),
         ("Session handshake", handshake::suites()),
         ("The reference model", reference::suites()),
     ];

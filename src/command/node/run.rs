@@ -100,6 +100,9 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         if let Some(warning) = settings.tls.as_ref().and_then(|tls| tls.status().crl_warning) {
             log_warn(warning);
         }
+        if settings.data_dir.is_some() && settings.config.scheduler.is_some() {
+            log_warn(rumormill::cluster::Warning::StorageUnderScheduler);
+        }
         settings::report_ignored_variables();
         log_info("the settings are valid");
         if arguments.print || arguments.json {

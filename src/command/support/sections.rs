@@ -14,6 +14,7 @@ use rumormill::unstable::currency::Currency;
 use rumormill::unstable::departure::Departure;
 use rumormill::unstable::handover::Handover;
 use rumormill::unstable::lifecycle::{History, Lifecycle};
+use rumormill::unstable::pruning::Pruning;
 use rumormill::unstable::replacement::Replacement;
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
@@ -33,7 +34,7 @@ const BUILT_IN: [(&str, Replay); 5] = [
 
 /// The sections whose absence is not an error. Release 0.1.2 recorded none of them, and a
 /// `handover` section exists only for each placement that the node serves.
-const OPTIONAL: [(&str, Replay); 7] = [
+const OPTIONAL: [(&str, Replay); 8] = [
     ("handover", Section::replay::<Handover<_>>),
     ("currency", Section::replay::<Currency<_>>),
     ("history", Section::replay::<History<_>>),
@@ -41,6 +42,7 @@ const OPTIONAL: [(&str, Replay); 7] = [
     ("departure", Section::replay::<Departure<_>>),
     ("ages", Section::replay::<Ages<_>>),
     ("replacement", Section::replay::<Replacement<_>>),
+    ("pruning", Section::replay::<Pruning<_>>),
 ];
 
 /// Describes the parts of a node that are never recorded.

@@ -15,7 +15,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::{LifecycleView, departure};
 use crate::cluster::services::keys::KeyJobs;
 use crate::cluster::services::{Service, Services, search};
-use crate::cluster::{Member, Message, Notice, Request, Warning};
+use crate::cluster::{ForgetRule, Member, Message, Notice, Request, Warning};
 use crate::driver::Mismatch;
 use crate::protocols::lifecycle::{self, Work};
 use crate::stacks::standard::Standard;
@@ -123,6 +123,7 @@ impl Endpoint {
     }
 
     fn finish_input(&mut self) {
+        self.continue_pruning();
         self.continue_collecting();
         self.drain_transport();
         self.continue_placements();
@@ -167,6 +168,7 @@ impl Endpoint {
         if !Standard::is_reliable(&message) {
             let (services, cx) = &mut self.parts();
             services.turnover.observe(cx, from, &message);
+            self.recognize_crashes(from, &message);
             self.pass_message(from, message);
         } else {
             self.receive_segment(from, message);
@@ -338,6 +340,7 @@ impl Endpoint {
         // During a roll call, that majority is in doubt, so wait for the result.
         if !self.services.roll_call.is_calling() {
             let expired = self.lifecycle.expired(&self.view);
+            self.report_rule(&expired, ForgetRule::Expired);
             self.announce_departures(&expired);
         }
         self.review_replacement();

@@ -96,6 +96,7 @@ impl Endpoint {
         self.drain();
         self.drain_transport();
         self.each_service(|service, cx| service.on_timeout(cx));
+        self.continue_pruning();
         self.continue_collecting();
         self.transport.paths.handle_timeout(now);
         if self.next_review <= now {

@@ -36,7 +36,7 @@ impl Endpoint {
     pub fn members(&self) -> Vec<Member> {
         let mut members = self.view.members();
         let view = &self.view;
-        if let Some(retention) = view.config.member_retention {
+        if let Some(retention) = view.config.chosen_retention() {
             members.retain(|it| {
                 it.state != MemberState::Left || view.system_time < it.changed + retention
             });
@@ -172,9 +172,10 @@ impl Endpoint {
             // Each departure is announced twice. The announcement with an incarnation number
             // updates the member lists. The one without marks the member as forgotten, so that key
             // rotations stop waiting for it.
-            let listed = failed.iter().filter(|it| it.incarnation.is_some()).cloned();
-            let forgotten = failed.iter().map(|it| Member { incarnation: None, ..it.clone() });
-            self.announce_departures(&Vec::from_iter(listed.chain(forgotten)));
+            let pair = |it: &Member| [it.clone(), Member { incarnation: None, ..it.clone() }];
+            let listed = failed.iter().filter(|it| it.incarnation.is_some()).flat_map(pair);
+            let absent = failed.iter().filter(|it| it.incarnation.is_none()).cloned();
+            self.announce_departures(&Vec::from_iter(listed.chain(absent)));
             self.review();
         }
         failed.retain(|it| it.state != MemberState::Left || it.incarnation.is_none());
@@ -191,6 +192,24 @@ impl Endpoint {
         self.view.advance(now);
         self.lifecycle.set_seeds(&self.view, &mut self.transport, seeds);
         self.follow_lifecycle();
+    }
+
+    /// Answers [`Event::SeedsWanted`] with the addresses of all seeds. `began` is the time at which their
+    /// lookup began. This does not [replace](Self::set_seeds) the seeds through which the node joins.
+    ///
+    /// **If any lookup has failed or was empty, do not call this**, not even with earlier results. The node
+    /// then forgets nobody, and asks again. Report other successful lookups, too, so that the node can
+    /// [warn](crate::cluster::Warning::MissingFromSeeds) before a member fails.
+    pub fn report_seeds(&mut self, now: Duration, seeds: &[SocketAddr], began: Duration) {
+        if self.is_closed() {
+            return;
+        }
+        self.advance(now);
+        let (services, cx) = &mut self.parts();
+        if let Some(pruning) = &mut services.turnover.pruning {
+            pruning.on_seeds(cx, seeds, began);
+        }
+        self.continue_pruning();
     }
 
     /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),

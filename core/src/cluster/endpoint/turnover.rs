@@ -5,7 +5,8 @@ use alloc::vec::Vec;
 
 use super::Endpoint;
 use crate::SocketPeer;
-use crate::cluster::Message;
+use crate::cluster::turnover::crashes;
+use crate::cluster::{Event, ForgetRule, Member, Message};
 use crate::protocols::ages::Age;
 use crate::protocols::replacement;
 use crate::stacks::provider::Message::List;
@@ -32,7 +33,29 @@ impl Endpoint {
     }
 
     fn forget_replaced(&mut self) {
-        let replaced = self.services.turnover.replacement.poll_replaced(&self.view);
-        self.forget_members(Vec::from_iter(replaced));
+        let replaced = Vec::from_iter(self.services.turnover.replacement.poll_replaced(&self.view));
+        self.report_rule(&replaced, ForgetRule::Replaced);
+        self.forget_members(replaced);
+    }
+
+    pub(super) fn continue_pruning(&mut self) {
+        let (services, cx) = &mut self.parts();
+        let Some(pruning) = &mut services.turnover.pruning else { return };
+        let unlisted = pruning.take_unlisted(cx);
+        self.report_rule(&unlisted, ForgetRule::Unlisted);
+        self.forget_members(unlisted);
+    }
+
+    /// Tells the application why this node is about to forget these members.
+    pub(super) fn report_rule(&mut self, members: &[Member], rule: ForgetRule) {
+        members.iter().for_each(|it| self.events.push(Event::Forgot { member: it.clone(), rule }));
+    }
+
+    /// Declares the members failed whose departure in `message` has overtaken their failure.
+    pub(super) fn recognize_crashes(&mut self, from: SocketPeer, message: &Message) {
+        for (member, verdict) in crashes::verdicts(&self.view, from, message) {
+            self.pass_message(member, verdict);
+            self.drain();
+        }
     }
 }

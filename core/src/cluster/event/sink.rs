@@ -36,6 +36,7 @@ pub(crate) enum WarningKey {
     Refutation,
     Unreachable,
     OtherCluster,
+    Seeds,
     Capability(Capability),
     Subscriber(SocketPeer),
     Subscription(Pattern),

@@ -146,7 +146,7 @@ impl LifecycleView<'_> {
         // later epoch leads to the same result, as soon as the new process sends a message itself.
         let is_newer = record.peer.supersedes(&id) || record.incarnation > held.incarnation;
         let counts = id != view.id() && !name.is_empty() && !machine.forgotten.contains(&id);
-        (is_newer && counts && !is_restart && !view.config.replace_crashed).then(|| {
+        (is_newer && counts && !is_restart && !view.config.replaces_crashed()).then(|| {
             let has_successor =
                 view.summary.namesakes.contains_key(&id) && machine.namesakes.twin(&id).is_none();
             let id = if held.state == State::Left || has_successor { id.to_contact() } else { id };

@@ -10,9 +10,11 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
+use core::time::Duration;
+use core::{fmt, mem};
 
 use super::LifecycleView;
-use crate::cluster::{Member, MemberState, Uncertainty};
+use crate::cluster::{Member, MemberState, Scheduler, Uncertainty};
 use crate::util::text::printable;
 use crate::{Peer, SocketPeer};
 
@@ -40,35 +42,73 @@ pub enum ForgetError {
     Probing,
 }
 
-/// For each failed or absent member, the number of probe intervals that it has been gone. Only
-/// intervals in which this node saw a majority are counted.
+/// The rule by which a node has [forgotten](crate::cluster::Event::Forgot) a failed member.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum ForgetRule {
+    /// The node has joined, and has [replaced](crate::cluster::Config::replace_crashed) the member.
+    Replaced,
+    /// The member's [retention](crate::cluster::Config::member_retention) has ended.
+    Expired,
+    /// The [complete seeds](Scheduler::CompleteSeeds) lack the member.
+    Unlisted,
+}
+
+impl fmt::Display for ForgetRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Replaced => "this node has replaced it",
+            Self::Expired => "its retention has ended",
+            Self::Unlisted => "the seeds no longer list it",
+        })
+    }
+}
+
+/// The timers of a shortened retention.
 #[derive(Default)]
-pub(crate) struct Retention(BTreeMap<SocketPeer, u32>);
+pub(crate) struct Retention {
+    /// For each failed or absent member, the time that has [counted](LifecycleView::counts_retention).
+    gone_for: BTreeMap<SocketPeer, Duration>,
+    /// The node's running time at the latest review.
+    reviewed: Duration,
+}
 
 impl Retention {
-    /// Counts one probe interval. Returns the members whose shortened retention has ended.
+    /// Counts the time since the latest review, but at most one probe interval. Returns the members whose
+    /// shortened retention has ended.
     pub(crate) fn review(&mut self, lifecycle: LifecycleView<'_>) -> Vec<Member> {
-        let Some(limit) = lifecycle.view.config.shortened_retention() else { return Vec::new() };
-        if lifecycle.view.summary.failed == 0 && lifecycle.machine.remembered.is_empty() {
-            self.0.clear();
+        let view = lifecycle.view;
+        let Some(intervals) = view.config.shortened_retention() else { return Vec::new() };
+        let elapsed = view.running_time - mem::replace(&mut self.reviewed, view.running_time);
+        if view.summary.failed == 0 && lifecycle.machine.remembered.is_empty() {
+            self.gone_for.clear();
             return Vec::new();
         }
-        let members = &lifecycle.view.members();
-        // Time counts only while the node sees a majority. Otherwise the smaller side of a
-        // partition would forget the larger side.
-        let counts = u32::from(
-            lifecycle.readiness().is_ok() && lifecycle.uncertainty(true, members).is_none(),
-        );
+        let members = &view.members();
+        let interval = view.config.probe_interval();
+        let step = elapsed.min(interval) * u32::from(lifecycle.counts_retention(members));
         let mut failed = lifecycle.unlisted(members);
         failed.extend(members.iter().filter(|it| it.state == MemberState::Failed).cloned());
-        self.0 =
-            failed.iter().map(|it| (it.id, self.0.get(&it.id).unwrap_or(&0) + counts)).collect();
-        failed.retain(|member| self.0[&member.id] > limit);
+        let time = |id| self.gone_for.get(&id).map_or(step, |it| *it + step);
+        self.gone_for = failed.iter().map(|it| (it.id, time(it.id))).collect();
+        failed.retain(|member| self.gone_for[&member.id] > interval * intervals);
         failed
     }
 }
 
 impl LifecycleView<'_> {
+    /// Whether a shortened retention runs. It usually needs a majority, or the smaller side of a
+    /// partition would forget the larger side.
+    fn counts_retention(self, members: &[Member]) -> bool {
+        let is_ready = self.readiness().is_ok();
+        let has_majority = is_ready && self.uncertainty(true, members).is_none();
+        let needs_no_majority = self.view.config.scheduler == Some(Scheduler::PartialSeeds);
+        let may_be_last = self.view.is_alone() && self.expected_size() == Some(1);
+        let is_connected = is_ready && !self.view.is_alone();
+        let is_current = !self.has_resumed() && !self.is_leaving();
+        has_majority || needs_no_majority && is_current && (is_connected || may_be_last)
+    }
+
     /// All failed and absent members. Unless `force` is set, this needs a reliable member list with
     /// a live majority.
     pub(crate) fn all_to_forget(self, force: bool) -> Result<Vec<Member>, ForgetError> {

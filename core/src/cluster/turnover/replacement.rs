@@ -34,7 +34,7 @@ impl Replacer {
     /// Begins to seek a member to replace, unless this node has restarted under a listed name.
     pub(super) fn seek(&mut self, cx: &mut Cx<'_>) {
         let config = &cx.view.config;
-        if !config.replace_crashed || cx.view.list().is_none() {
+        if !config.replaces_crashed() || cx.view.list().is_none() {
             return;
         }
         let mut others = cx.view.members();

@@ -24,6 +24,7 @@ mod neighbors;
 mod noise;
 mod path;
 mod periodic_gossip;
+mod pruning;
 mod queries;
 mod random_walk;
 mod reach;
@@ -86,6 +87,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     departure::BUGS,
     ages::BUGS,
     replacement::BUGS,
+    pruning::BUGS,
     collecting::BUGS,
 ];
 

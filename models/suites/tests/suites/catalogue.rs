@@ -206,7 +206,7 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The state machines that a node runs outside its main protocol stack. Each entry names the file
 /// that defines a machine's requests, and the suite files that must make those requests.
-const HOSTED: [(&str, &[&str]); 16] = [
+const HOSTED: [(&str, &[&str]); 17] = [
     ("ages.rs", &["ages.rs"]),
     ("collecting.rs", &["collecting.rs"]),
     ("currency/interface.rs", &["currency.rs", "currency/host.rs"]),
@@ -219,6 +219,7 @@ const HOSTED: [(&str, &[&str]); 16] = [
     ("lifecycle/interface.rs", &["lifecycle/host.rs", "lifecycle/list.rs"]),
     ("map/settings.rs", &["map.rs", "map/host.rs"]),
     ("negotiation.rs", &["negotiation.rs"]),
+    ("pruning.rs", &["pruning.rs"]),
     ("queries/settings.rs", &["queries.rs"]),
     ("replacement.rs", &["replacement.rs"]),
     ("roll_call.rs", &["roll_call.rs"]),

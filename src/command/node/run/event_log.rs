@@ -6,6 +6,7 @@ use std::{iter, mem};
 
 use rumormill::SocketPeer;
 use rumormill::cluster::{Cluster, Config, Event, Events, Member, NotReady, Seed, Warning};
+use rumormill::cluster::{Recipients, Requirement, SendError, Uncertainty};
 use rumormill::protocols::membership::Cause;
 use tokio::time::{sleep, timeout};
 
@@ -47,6 +48,8 @@ struct Logged {
     joined: bool,
     /// Whether the log has said that input lines are waiting for a peer.
     kept: bool,
+    /// Whether the node has a majority. `None` until it has had one.
+    majority: Option<bool>,
     /// The seed host names that resolve to this node.
     own_seeds: Vec<String>,
 }
@@ -81,6 +84,7 @@ impl EventLog {
             }
             self.flush();
             self.report_conditions();
+            self.report_majority();
         }
     }
 
@@ -111,6 +115,7 @@ impl EventLog {
             Event::SizeSampled(Err(why)) => {
                 log_info(format_args!("no estimate of the cluster size: {why}"))
             }
+            Event::Forgot { member, rule, .. } => log_info(format_args!("forgot {member}: {rule}")),
             Event::Lagged(count) => {
                 log_warn(format_args!("not logged: {count} events; too many came at once"));
                 let members = self.cluster.members();
@@ -171,6 +176,24 @@ impl EventLog {
             log_info(format_args!(
                 "`{label}` is the default name of a cluster; other clusters stay apart if each has a --label of its own"
             ));
+        }
+    }
+
+    /// Logs when the node loses its majority, and when it has one again.
+    fn report_majority(&mut self) {
+        let checked = self.cluster.check_members(&Requirement::from(Recipients::live()));
+        match (checked, self.logged.majority) {
+            (Ok(()), before) => {
+                self.logged.majority = Some(true);
+                if before == Some(false) {
+                    log_info("the majority is back; the node confirms messages and writes again");
+                }
+            }
+            (Err(SendError::Uncertain(why @ Uncertainty::NoMajority { .. })), Some(true)) => {
+                self.logged.majority = Some(false);
+                log_warn(format_args!("the majority is lost: {why}"));
+            }
+            _ => {}
         }
     }
 

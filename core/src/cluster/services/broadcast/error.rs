@@ -71,7 +71,8 @@ pub enum SendError {
 fn advice(why: &Uncertainty) -> &'static str {
     match why {
         Uncertainty::NoMajority { .. } => {
-            "; if a scheduler replaces crashed members under new names, set `replace_crashed`"
+            "; if a scheduler replaces crashed members under new names, set `scheduler`, \
+             which implies `replace_crashed`"
         }
         Uncertainty::BelowExpectedSize { absent: 1.., .. } => {
             "; if the `absent_members` are gone for good, `forget` them"

@@ -1,0 +1,267 @@
+//! Forgets the failed members that a scheduler no longer lists.
+//!
+//! A cluster infers its size from its history, so dead members can cost it the majority that it needs to
+//! forget them. A scheduler knows which processes exist. Its *list* has the address of each, and may be
+//! up to `lag` periods out of date. Orleans asks Kubernetes for its pods in the same way.
+//!
+//! ```text
+//! every period, unless a round is running
+//!   if some failed member is older than lag then
+//!     with probability 1 / live members: look up the list    ▷ About one node of the cluster does so
+//! when the list arrives
+//!   if the list lacks this node then stop, and warn if this node is older than the list may be
+//!   candidates ← the failed members that the list lacks, and that are older than the list may be
+//!   if there are candidates, and more than half of the list is live then begin a round
+//! at the beginning of a round, and in its first periods
+//!   send(ASK, round) to the listed live members that have not answered in this round
+//! on (ANSWER, round) from q
+//!   if more than half of the list has answered in this round then forget the candidates
+//! ```
+//!
+//! A member's age counts from when this node has learned of it, so no clocks are compared. This node
+//! counts as having answered. The other nodes' membership protocols answer the questions.
+//!
+//! A candidate is dead, and yet a minority must not forget it. The larger side of a partition may have
+//! replaced it by a member that the smaller side has never seen. Both sides would then count a majority.
+//! A round begins after its candidates have failed, so its answers come from this node's own side.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Change, Context, Peer, Protocol, Ticks};
+
+/// Even a lone node looks up the list only once in this many periods, on average.
+const SHORTEST_PAUSE: u32 = 3;
+
+/// One node's part in forgetting the members that the scheduler has dropped.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Pruning<P: Peer> {
+    settings: Settings,
+    failed: BTreeSet<P>,
+    /// The ages of the members that a list may lack although they run, in periods that have begun.
+    young: BTreeMap<P, u32>,
+    is_looking_up: bool,
+    /// The number of the latest round.
+    number: u8,
+    round: Option<Round<P>>,
+}
+
+/// The collection of answers from most of one list.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+struct Round<P: Peer> {
+    candidates: BTreeSet<P>,
+    /// The length of the list.
+    listed: u32,
+    /// The listed live members that have not answered, in the order in which they are asked next.
+    silent: VecDeque<P>,
+    answers: u32,
+    periods_left: u32,
+}
+
+/// The settings.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// The length of a period.
+    pub period: Ticks,
+    /// The number of periods by which a list may be out of date when its lookup begins. A lookup that
+    /// takes longer than this is ignored.
+    pub lag: u32,
+    /// How often a round repeats its question.
+    pub retries: u32,
+    /// The maximum number of members that are asked in one period.
+    pub window: u32,
+    /// Rounds are numbered modulo this.
+    pub numbers: u8,
+}
+
+/// The messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Message {
+    /// Asks for a sign of life in the round with this number.
+    Ask(u8),
+    /// Answers an `Ask`, with its number.
+    Answer(u8),
+}
+
+/// The only timer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Period;
+
+/// What the member list and the driver report.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Request<P: Peer> {
+    /// A live member has failed.
+    Failed(P),
+    /// These are all failed members. Some may have been copied from another node's member list.
+    Review(BTreeSet<P>),
+    /// A lookup has succeeded.
+    List {
+        /// The addresses of all processes.
+        addresses: BTreeSet<P>,
+        /// The number of periods that the lookup has taken, rounded up.
+        delay: u32,
+    },
+    /// The process was paused.
+    Resume,
+}
+
+/// The notices.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Notice<P: Peer> {
+    /// The driver shall look up the list.
+    LookUp,
+    /// The cluster shall forget these members.
+    Forget(BTreeSet<P>),
+    /// The list lacks this node, so it is not complete.
+    Unlisted,
+}
+
+impl<P: Peer> Round<P> {
+    /// Whether this node and so many others are more than half of the list.
+    fn is_most(&self, others: u32) -> bool {
+        2 * (others + 1) > self.listed
+    }
+}
+
+impl<P: Peer> Pruning<P> {
+    /// The state of a node that knows of no failure.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        Self {
+            settings,
+            failed: BTreeSet::new(),
+            young: BTreeMap::new(),
+            is_looking_up: false,
+            number: 0,
+            round: None,
+        }
+    }
+
+    fn is_older(&self, member: &P, periods: u32) -> bool {
+        self.young.get(member).is_none_or(|age| *age > periods)
+    }
+
+    fn consider_lookup(&mut self, context: &mut Context<'_, P, Self>) {
+        let is_needed = self.failed.iter().any(|it| self.is_older(it, self.settings.lag));
+        let live = context.neighborhood().peers().len() as u32 + 1;
+        if is_needed && context.random(live.max(SHORTEST_PAUSE)) == 0 {
+            self.is_looking_up = true;
+            context.notify(Notice::LookUp);
+        }
+    }
+
+    fn on_list(&mut self, context: &mut Context<'_, P, Self>, addresses: &BTreeSet<P>, delay: u32) {
+        let is_awaited = mem::take(&mut self.is_looking_up);
+        let is_listed = |member: &P| addresses.contains(&member.to_contact());
+        let is_dropped = |it: &P| !is_listed(it) && self.is_older(it, self.settings.lag + delay);
+        if is_dropped(&context.me()) {
+            context.notify(Notice::Unlisted);
+        }
+        if !is_awaited || !is_listed(&context.me()) {
+            return;
+        }
+        let listed = addresses.len() as u32;
+        let round = Round {
+            candidates: self.failed.iter().copied().filter(is_dropped).collect(),
+            listed,
+            silent: context.neighborhood().peers().iter().copied().filter(is_listed).collect(),
+            answers: 0,
+            periods_left: self.settings.retries + listed / self.settings.window,
+        };
+        if !round.candidates.is_empty() && round.is_most(round.silent.len() as u32) {
+            self.number = (self.number + 1) % self.settings.numbers;
+            self.round = Some(round);
+            self.ask(context);
+            self.decide(context);
+        }
+    }
+
+    fn ask(&mut self, context: &mut Context<'_, P, Self>) {
+        let Some(Round { silent, .. }) = &mut self.round else { return };
+        let to = Vec::from_iter(silent.iter().copied().take(self.settings.window as usize));
+        silent.rotate_left(to.len());
+        context.send(Message::Ask(self.number), &to);
+    }
+
+    fn decide(&mut self, context: &mut Context<'_, P, Self>) {
+        if let Some(round) = self.round.take_if(|it| it.is_most(it.answers)) {
+            self.failed.retain(|it| !round.candidates.contains(it));
+            context.notify(Notice::Forget(round.candidates));
+        }
+    }
+
+    /// Rules out the candidates that no longer count as failed. A round without candidates ends.
+    fn review_candidates(&mut self) {
+        if let Some(round) = &mut self.round {
+            round.candidates.retain(|it| self.failed.contains(it));
+        }
+        self.round.take_if(|it| it.candidates.is_empty());
+    }
+}
+
+impl<P: Peer> Protocol<P> for Pruning<P> {
+    type Message = Message;
+    type Timer = Period;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
+        self.young.insert(context.me(), 0);
+        context.set_timer(self.settings.period, Period);
+    }
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        if message == Message::Answer(self.number)
+            && let Some(round) = &mut self.round
+            && let Some(position) = round.silent.iter().position(|it| *it == from)
+        {
+            round.silent.remove(position);
+            round.answers += 1;
+            self.decide(context);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, _: Period) {
+        self.young.values_mut().for_each(|age| *age += 1);
+        self.young.retain(|_, age| *age <= 2 * self.settings.lag);
+        self.round.take_if(|it| it.periods_left == 0);
+        match &mut self.round {
+            Some(round) => round.periods_left -= 1,
+            None => self.consider_lookup(context),
+        }
+        self.ask(context);
+        context.set_timer(self.settings.period, Period);
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Failed(member) => _ = self.failed.insert(member),
+            Request::Review(failed) => {
+                self.young.extend(failed.difference(&self.failed).map(|copied| (*copied, 0)));
+                self.failed = failed;
+                self.review_candidates();
+            }
+            Request::List { delay, .. } if delay > self.settings.lag => {}
+            Request::List { addresses, delay } => self.on_list(context, &addresses, delay),
+            Request::Resume => {
+                self.is_looking_up = false;
+                self.round = None;
+            }
+        }
+    }
+
+    fn on_neighbor(&mut self, _: &mut Context<'_, P, Self>, change: Change<P>) {
+        if let Change::Up(member) = change {
+            self.young.insert(member, 0);
+            self.failed.remove(&member);
+            self.review_candidates();
+        }
+    }
+}
