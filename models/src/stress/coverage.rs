@@ -40,6 +40,7 @@ counters! {
     Renamed: "restarts under a new name",
     AvailabilityJudged: "members checked for availability",
     Forgotten: "members forgotten",
+    Pruned: "members forgotten because the seeds lack them",
     Delivered: "messages delivered",
     Longest: "messages of 1 MiB delivered",
     Missed: "messages reported as missed",

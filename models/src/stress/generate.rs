@@ -20,6 +20,7 @@ mod mtu;
 mod outages;
 mod overlay;
 mod placement;
+mod scheduler;
 mod scripts;
 mod searches;
 mod services;
@@ -112,6 +113,11 @@ impl Scenario {
         // Another seed in 25 tests a cluster whose members a scheduler replaces or removes.
         if seed % 25 == 17 {
             draw.churn();
+            return draw.scenario;
+        }
+        // Another seed in 50 tests a cluster that must regain its majority by itself.
+        if seed % 50 == 16 {
+            draw.scheduler();
             return draw.scenario;
         }
         draw.scenario.checks_availability = [4, 7].contains(&(seed % 10));

@@ -26,6 +26,7 @@ pub(crate) mod membership;
 pub(crate) mod overlay;
 pub(crate) mod owners;
 pub(crate) mod placement;
+pub(crate) mod pruning;
 pub(crate) mod queries;
 mod rotation;
 pub(crate) mod searches;

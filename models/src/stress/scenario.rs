@@ -39,6 +39,7 @@ pub struct Scenario {
     pub(super) drains: bool,
     /// Whether each restart of a node has a new name.
     pub(super) renames: bool,
+    pub(super) listing: Listing,
     /// Whether a quiet period precedes the recovery, after which a majority must be available.
     pub(super) checks_availability: bool,
     pub(super) is_encrypted: bool,
@@ -71,6 +72,15 @@ pub struct Scenario {
     /// The steps, ordered by time. An impossible step, such as the crash of a stopped node, is
     /// skipped.
     pub(super) steps: Vec<Step>,
+}
+
+/// How the scheduler lists its processes, if the nodes have complete seeds.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub(crate) struct Listing {
+    /// How far the list is out of date.
+    pub(super) lag: Duration,
+    /// Whether a crashed process stays listed until its node starts again.
+    pub(super) keeps_crashed: bool,
 }
 
 /// The calls by which the processes drive their endpoints.
@@ -252,6 +262,7 @@ impl Scenario {
             driver: Style::Plain,
             drains: false,
             renames: false,
+            listing: Listing::default(),
             checks_availability: false,
             is_encrypted: false,
             has_drift: false,
@@ -460,6 +471,8 @@ impl fmt::Display for Scenario {
             (config.linger != usual.linger, format!("linger: {:?}", config.linger)),
             (self.has_prompt_nodes, "the nodes with odd numbers do not linger".into()),
             (config.replace_crashed, "replace_crashed".into()),
+            (config.scheduler.is_some(), format!("scheduler: {:?}", config.scheduler)),
+            (self.listing != Listing::default(), format!("{:?}", self.listing)),
             (config.skip_history, "skip_history".into()),
             (config.skip_lagging, "skip_lagging".into()),
             (config.map_fanout != usual.map_fanout, format!("map_fanout: {}", config.map_fanout)),

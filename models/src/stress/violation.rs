@@ -99,6 +99,8 @@ pub enum Invariant {
     Availability,
     /// A member that leaves in order is not listed as failed.
     Leave,
+    /// With complete seeds, only dead members are forgotten as unlisted, and at most one side has a majority.
+    Majority,
 }
 
 /// An invariant that does not hold.
@@ -166,6 +168,7 @@ impl fmt::Display for Invariant {
             Self::Lag => "a replica that was left behind marks its reads",
             Self::Availability => "a quiet majority is ready, fresh, and confirms",
             Self::Leave => "an orderly departure is not taken for a crash",
+            Self::Majority => "complete seeds leave one majority, and spare running members",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -32,6 +32,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.latency = Duration::from_millis(1),
     |it| it.config.expected_size = None,
     |it| it.config.member_retention = None,
+    |it| it.listing = Default::default(),
     |it| it.config.skip_history = false,
     |it| it.config.skip_lagging = false,
     |it| it.has_prompt_nodes = false,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rumormill_core::cluster::{Member, Recipients, Requirement, Stale};
+use rumormill_core::cluster::{Config, Member, Recipients, Requirement, Scheduler, Stale};
 use rumormill_core::protocols::membership::Cause;
 
 use crate::stress::coverage::Counter;
@@ -15,7 +15,7 @@ use crate::stress::sim::process::{Pid, Process, State};
 use crate::stress::violation::{Verdict, ensure};
 
 /// The cluster must be available after this many probe intervals without faults, joins or departures.
-pub(crate) const QUIET: u32 = 120;
+const QUIET: u32 = 120;
 
 /// A crash is declared within this many probe intervals, in the small clusters that replace their members.
 const DECLARATION: u32 = 15;
@@ -70,7 +70,13 @@ impl AvailabilityOracle {
     /// Whether the running members can find each other, and are enough that they must be available.
     pub(crate) fn applies(&self, cluster: &Cluster<'_>) -> bool {
         let config = &cluster.scenario.config;
-        let size = if config.replace_crashed { self.places(cluster) } else { self.names(cluster) };
+        let size = match config.scheduler {
+            Some(Scheduler::CompleteSeeds) => cluster.scheduled_at(cluster.now).len(),
+            // A lone node may stay unavailable, unless its expected size is 1.
+            Some(_) => config.expected_size.unwrap_or(2) as usize,
+            None if config.replace_crashed => self.places(cluster),
+            None => self.names(cluster),
+        };
         let size = size.max(config.expected_size.unwrap_or(0) as usize);
         let has_seeds = (0..cluster.scenario.seeds).all(|seed| cluster.running(seed).is_some());
         let is_one_cluster = !cluster.audiences.is_split
@@ -115,6 +121,16 @@ impl AvailabilityOracle {
     }
 }
 
+/// The time without faults after which the cluster must be available.
+pub(crate) fn quiet(config: &Config) -> Duration {
+    match config.scheduler {
+        Some(Scheduler::CompleteSeeds) => Duration::from_secs(90),
+        // The retention, and a minute.
+        Some(_) => Duration::from_secs(180),
+        None => config.probe_interval() * QUIET,
+    }
+}
+
 /// Checks that a member is ready and fresh, and accepts a message for the live members. Its map must be
 /// fresh, too, unless the map does not fit into the member.
 pub(crate) fn check(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
@@ -133,7 +149,8 @@ pub(crate) fn check(cluster: &Cluster<'_>, pid: Pid) -> Verdict {
     ensure!(
         refusal.is_none(),
         Availability,
-        "after {QUIET} quiet probe intervals, {name} {}",
+        "after {:?} without faults, {name} {}",
+        quiet(&cluster.scenario.config),
         refusal.unwrap_or_default()
     );
     cluster.coverage.count(Counter::AvailabilityJudged);

@@ -2,7 +2,7 @@
 //! it against what really happened, or to the simulated application (the *workload*).
 
 use rumormill_core::cluster::hosting::Problem;
-use rumormill_core::cluster::{Event, Warning};
+use rumormill_core::cluster::{Event, ForgetRule, Warning};
 
 use super::cluster::Cluster;
 use super::process::Pid;
@@ -10,8 +10,8 @@ use super::workload;
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
 use crate::stress::hosted::Monitor;
-use crate::stress::oracles::Oracles;
 use crate::stress::oracles::broadcast::check_black_hole;
+use crate::stress::oracles::{Oracles, pruning};
 use crate::stress::violation::{Verdict, ensure};
 
 /// The bytes that each unread message adds to the backlog, beyond its payload. The real node uses
@@ -85,13 +85,18 @@ pub(super) fn handle(
             Event::SearchHit(id, hit) => oracles.searches.check_hit(cluster, pid, *id, hit)?,
             Event::SearchEnded(id) => oracles.searches.check_end_of_search(cluster, pid, *id)?,
             Event::SizeSampled(size) => oracles.overlay.check_sampled_size(cluster, pid, size)?,
+            Event::SeedsWanted => cluster.look_up_seeds(pid),
+            Event::Forgot { member, rule: ForgetRule::Unlisted, .. } => {
+                pruning::check_unlisted(cluster, pid, member)?
+            }
             Event::Removed(_) => cluster.coverage.count(Counter::Shuffled),
             Event::Warning(
                 warning @ (Warning::EpochReused(_)
                 | Warning::TimeWentBack(_)
                 | Warning::EqualEntropy(_)
                 | Warning::JobOverdue { .. }
-                | Warning::KeysOverdue),
+                | Warning::KeysOverdue
+                | Warning::MissingFromSeeds(_)),
             ) => {
                 let name = &cluster.processes[pid].name;
                 return Err((

@@ -46,8 +46,7 @@ impl ClusterSim<'_> {
             return Ok(());
         }
         self.unchain_all();
-        let interval = self.cluster.scenario.config.probe_interval();
-        self.run_until(self.cluster.now + interval * availability::QUIET)?;
+        self.run_until(self.cluster.now + availability::quiet(&self.cluster.scenario.config))?;
         if !self.oracles.availability.applies(&self.cluster) {
             return Ok(());
         }
