@@ -8,6 +8,7 @@ pub(crate) mod custom;
 pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod seed;
+pub(crate) mod seed_file;
 pub(crate) mod srv;
 pub(crate) mod tcp;
 #[cfg(feature = "tls")]

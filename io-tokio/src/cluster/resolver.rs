@@ -1,10 +1,12 @@
-//! Periodically resolves the host names of seeds.
+//! Periodically resolves the host names and the files of seeds.
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rumormill_core::cluster::Scheduler;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -13,6 +15,7 @@ use crate::net::addresses::check_seed;
 use crate::net::advertise::routes;
 use crate::net::network::Network;
 use crate::net::seed::Seed;
+use crate::net::seed_file::{self, Snapshot};
 
 /// The initial backoff between lookups. It doubles after each one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -30,8 +33,10 @@ pub(super) struct Resolver {
     names: Vec<Name>,
 }
 
+/// A host name or a file.
 struct Name {
     text: String,
+    file: Option<PathBuf>,
     /// The result of the latest successful lookup.
     addresses: Vec<SocketAddr>,
     /// Why the latest lookup failed.
@@ -45,9 +50,8 @@ impl Resolver {
         for seed in seeds {
             match seed {
                 Seed::Address(address) => addresses.push(address),
-                Seed::Name(text) | Seed::Srv(text) => {
-                    names.push(Name { text, addresses: Vec::new(), error: None })
-                }
+                Seed::Name(text) | Seed::Srv(text) => names.push(Name::new(text, None)),
+                Seed::File(ref path) => names.push(Name::new(seed.to_string(), Some(path.clone()))),
             }
         }
         Self { network, addresses, names }
@@ -104,29 +108,46 @@ impl Resolver {
     }
 
     /// Installs this resolver's seeds in the node, and keeps their addresses current.
-    pub(super) fn follow(mut self, shared: &Arc<Shared>) {
-        let node = Arc::clone(shared);
-        let bind = Some(shared.local_address);
+    pub(super) fn follow(self, shared: &Arc<Shared>) {
         shared.update(|state, now| {
-            self.apply(state, now, bind);
+            self.apply(state, now, Some(shared.local_address));
             state.seeds.resolver = JoinSet::new();
-            if self.names.is_empty() || state.is_closed() {
-                return;
+            let is_needed = !self.names.is_empty() || has_complete_seeds(state);
+            if is_needed && !state.is_closed() {
+                let following = self.keep_current(Arc::clone(shared));
+                state.seeds.resolver.spawn_on(following, &shared.runtime.handle);
             }
-            let following = async move {
-                let mut pause = FIRST_PAUSE;
-                loop {
-                    let before = self.addresses(bind);
-                    self.resolve(bind, pause, |it| !it.addresses(bind).is_empty()).await;
-                    if self.addresses(bind) != before {
-                        node.update(|state, now| self.apply(state, now, bind));
-                    }
-                    sleep(pause).await;
-                    pause = LONGEST_PAUSE.min(2 * pause);
-                }
-            };
-            state.seeds.resolver.spawn_on(following, &shared.runtime.handle);
         });
+    }
+
+    /// Repeats the lookups after a growing pause, when a file changes, and when the node asks for them.
+    async fn keep_current(mut self, node: Arc<Shared>) {
+        let bind = Some(node.local_address);
+        let files = Vec::from_iter(self.names.iter().filter_map(|name| name.file.clone()));
+        let wanted = Arc::clone(&node.lock().seeds.wanted);
+        let reports = has_complete_seeds(&node.lock());
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let began = node.start.elapsed();
+            let before = self.addresses(bind);
+            let snapshot = Snapshot::of(&self.network, &files).await;
+            let are_current = self.resolve(bind, pause, |it| !it.addresses(bind).is_empty()).await;
+            if self.addresses(bind) != before {
+                node.update(|state, now| self.apply(state, now, bind));
+            }
+            if reports && are_current {
+                node.update(|state, now| {
+                    state.endpoint.report_seeds(now, &self.addresses(None), began)
+                });
+            }
+            tokio::select! {
+                biased;
+                () = wanted.notified() => {}
+                () = sleep(pause) => {}
+                () = snapshot.outdated(&self.network, &files), if !files.is_empty() => {}
+            }
+            pause = LONGEST_PAUSE.min(2 * pause);
+        }
     }
 
     fn apply(&self, state: &mut State, now: Duration, bind: Option<SocketAddr>) {
@@ -143,30 +164,48 @@ impl Resolver {
     }
 
     /// Looks up all names concurrently. Once `is_enough` holds, waits at most `grace` for
-    /// each further result.
+    /// each further result. Returns whether all lookups have succeeded.
     async fn resolve(
         &mut self,
         bind: Option<SocketAddr>,
         grace: Duration,
         is_enough: impl Fn(&Self) -> bool,
-    ) {
+    ) -> bool {
         let mut lookups = JoinSet::new();
         for (index, name) in self.names.iter().enumerate() {
-            let network = self.network.clone();
-            let text = name.text.clone();
-            lookups.spawn(async move { (index, network.resolve(text).await) });
+            let lookup = name.look_up(self.network.clone());
+            lookups.spawn(async move { (index, lookup.await) });
         }
-        loop {
+        while !lookups.is_empty() {
             let limit = if is_enough(self) { grace } else { Duration::MAX };
             let Ok(Some(Ok((index, found)))) = timeout(limit, lookups.join_next()).await else {
-                return;
+                return false;
             };
             self.names[index].update(found, bind);
         }
+        self.names.iter().all(|name| name.error.is_none())
     }
 }
 
 impl Name {
+    fn new(text: String, file: Option<PathBuf>) -> Self {
+        Self { text, file, addresses: Vec::new(), error: None }
+    }
+
+    fn look_up(
+        &self,
+        network: Network,
+    ) -> impl Future<Output = io::Result<Vec<SocketAddr>>> + use<> {
+        let text = self.text.clone();
+        let file = self.file.clone();
+        async move {
+            match file {
+                Some(path) => seed_file::resolve(&network, &path).await,
+                None => network.resolve(text).await,
+            }
+        }
+    }
+
     /// A failed lookup keeps the previous addresses.
     fn update(&mut self, found: io::Result<Vec<SocketAddr>>, bind: Option<SocketAddr>) {
         let error = match found {
@@ -181,11 +220,19 @@ impl Name {
             Ok(_) => io::Error::other("it has no address that the node's socket can reach"),
             Err(error) => error,
         };
-        if self.error.is_none() {
-            tracing::warn!("cannot join through {}: {error}; the node keeps trying", self.text);
+        let text = &self.text;
+        let is_new_cause = self.error.as_ref().is_none_or(|it| it.to_string() != error.to_string());
+        if self.file.is_some() && is_new_cause {
+            tracing::warn!("cannot use {text}: {error}; the node keeps its previous seeds");
+        } else if self.error.is_none() {
+            tracing::warn!("cannot join through {text}: {error}; the node keeps trying");
         }
         self.error = Some(error);
     }
+}
+
+fn has_complete_seeds(state: &State) -> bool {
+    state.endpoint.config().scheduler == Some(Scheduler::CompleteSeeds)
 }
 
 fn is_usable(address: SocketAddr, bind: Option<SocketAddr>) -> bool {

@@ -102,6 +102,8 @@ pub(super) struct Seeds {
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
     /// The task that resolves the host names, if there are any. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
+    /// Makes that task look the seeds up at once.
+    pub(super) wanted: Arc<Notify>,
 }
 
 impl State {

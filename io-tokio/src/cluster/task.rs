@@ -205,7 +205,7 @@ impl Task {
 
     /// Passes each event to the call that waits for it, or to the subscribers.
     fn dispatch(&mut self, state: &mut State, shared: &Shared, now: Duration) {
-        let State { endpoint, waiters, key_operations, .. } = state;
+        let State { endpoint, waiters, key_operations, seeds, .. } = state;
         let mut subscribers = lock(&shared.subscribers);
         loop {
             while let Some(messages) = endpoint.poll_messages() {
@@ -217,6 +217,7 @@ impl Task {
             match event {
                 Event::SearchRequest { .. } => self.deferred.push(event),
                 Event::StoreKeys { change, .. } => self.key_store.update(endpoint, change),
+                Event::SeedsWanted => seeds.wanted.notify_one(),
                 Event::KeysListed(id, _) | Event::RotationEnded(id, _) => {
                     key_operations.entry(id).and_modify(|result| *result = Some(event));
                 }

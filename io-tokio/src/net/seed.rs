@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Display};
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::de::{self, Visitor};
@@ -22,6 +23,10 @@ pub enum Seed {
     /// `dnssrv+NAME`, or `dnssrv+NAME@IP:PORT` to ask a particular DNS server. Each target of the name's SRV
     /// records is a seed, and they are resolved again at least once a minute. Needs the feature `srv`.
     Srv(String),
+    /// A file with one address or host name in each line, written as `file:` and an absolute path. The node
+    /// notices a change within a second. If the file is missing, empty or malformed, the node warns, and keeps
+    /// the file's previous seeds.
+    File(PathBuf),
 }
 
 /// The error of parsing a [`Seed`]. Its message says how to correct the input.
@@ -37,7 +42,7 @@ impl Seed {
     pub fn check(&self, bind: SocketAddr) -> Result<(), AddressError> {
         match self {
             Self::Address(address) => check_seed(*address, bind),
-            Self::Name(_) | Self::Srv(_) => Ok(()),
+            Self::Name(_) | Self::Srv(_) | Self::File(_) => Ok(()),
         }
     }
 }
@@ -62,6 +67,13 @@ fn seed(text: &str) -> Result<Seed, String> {
             );
         }
         return srv::Query::parse(query).map(|_| Seed::Srv(text.into()));
+    }
+    // A host may be named `file`.
+    if let Some(path) = text.strip_prefix("file:").filter(|it| it.parse::<u16>().is_err()) {
+        return match Path::new(path).is_absolute() {
+            true => Ok(Seed::File(path.into())),
+            false => Err("give an absolute path, such as file:/etc/rumormill/seeds".into()),
+        };
     }
     if let Some((scheme, _)) = text.split_once("://") {
         return Err(format!(
@@ -134,6 +146,7 @@ impl Display for Seed {
         match self {
             Self::Address(address) => address.fmt(f),
             Self::Name(name) | Self::Srv(name) => name.fmt(f),
+            Self::File(path) => write!(f, "file:{}", path.display()),
         }
     }
 }
@@ -166,13 +179,14 @@ mod tests {
         let address = Seed::Address(([127, 0, 0, 1], 7101).into());
         assert_eq!(seed("[127.0.0.1]:7101"), Ok(address.clone()));
         assert_eq!(seed("127.0.0.1:7101"), Ok(address));
-        for name in ["localhost:7101", "node-1.example.org.:1", "büro:65535"] {
+        for name in ["localhost:7101", "node-1.example.org.:1", "büro:65535", "file:7101"] {
             assert_eq!(seed(name), Ok(Seed::Name(name.into())));
         }
         for (wrong, advice) in [
             ("home", "add the port, such as home:7101"),
             ("home:0", "give a port from 1 to 65535, such as home:7101"),
             ("home:http", "give a port"),
+            ("file:seeds", "give an absolute path"),
             ("_gossip._udp.home", "write dnssrv+_gossip._udp.home"),
             ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
             ("10.0.0.300:7101", "give an IP address or a host name"),
@@ -198,7 +212,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_text_is_refused_or_reads_back(text in "[a-f0-9.:%/\\[\\]ü-]{0,12}(:[0-9]{1,5})?") {
+        fn any_text_is_refused_or_reads_back(text in "(file:)?[a-f0-9.:%/\\[\\]ü-]{0,12}(:[0-9]{1,5})?") {
             if let Ok(read) = seed(&text) {
                 assert_eq!(seed(&read.to_string()), Ok(read));
             }

@@ -26,6 +26,7 @@ mod queries;
 #[cfg(unix)]
 mod recovery;
 mod retention;
+mod scheduler;
 mod sending;
 mod services;
 mod sockets;

@@ -36,9 +36,9 @@ pub(super) fn remedy(cluster: &Cluster, why: Uncertainty) -> String {
 /// A further sentence that says how to prevent the refusal in future. Empty if no setting would.
 pub(super) fn prevention(cluster: &Cluster, why: Uncertainty) -> &'static str {
     let lacks_majority = matches!(why, Uncertainty::NoMajority { .. });
-    if lacks_majority && !cluster.config().replace_crashed && has_new_names(&cluster.members()) {
+    if lacks_majority && cluster.config().scheduler.is_none() && has_new_names(&cluster.members()) {
         ". Members with new names have joined since the failures. If a scheduler replaces crashed members, run all \
-         members with --replace-crashed, so that each later join removes one failed member"
+         members with --scheduler, so that the cluster forgets such members by itself"
     } else {
         ""
     }

@@ -84,11 +84,11 @@ fn a_refusal_beside_new_names_advises_to_replace_crashed_members() {
     drop(lost);
     nodes.wait_for(&at, "the failures", |status| members(status, "failed") == 2);
     let refuse = || nodes.send(&["--node", &at, "--live", "--within", "1s"]);
-    assert!(!refuse().err.contains("--replace-crashed"));
+    assert!(!refuse().err.contains("--scheduler"));
 
     let _first = nodes.node(&["--name", "new-1", "--join", &at, "--replace-crashed"]);
     nodes.wait_for(&at, "the join", |status| members(status, "alive") == 2);
-    assert_exits_with(&refuse(), 2, "run all members with --replace-crashed");
+    assert_exits_with(&refuse(), 2, "run all members with --scheduler");
 
     let _second = nodes.node(&["--name", "new-2", "--join", &at, "--replace-crashed"]);
     nodes.wait_for(&at, "the replacements", |status| members(status, "failed") == 0);

@@ -410,7 +410,11 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
     config.forward_secrecy = flags.forward_secrecy.or(file.forward_secrecy).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.member_retention = flags.member_retention.or(file.member_retention);
-    config.replace_crashed = flags.replace_crashed || file.replace_crashed;
+    config.scheduler = flags.scheduler.or(file.scheduler);
+    // A flag that is not given reads as `false`. Only the file and the variable can turn a switch off.
+    let replace_crashed = flags.replace_crashed.filter(|it| *it).or(file.replace_crashed);
+    config.replace_crashed = replace_crashed == Some(true);
+    config.keeps_crashed = replace_crashed == Some(false);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
     config.pacing_interval =
         flags.pacing_interval.or(file.pacing_interval).unwrap_or(config.pacing_interval);

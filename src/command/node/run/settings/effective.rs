@@ -70,7 +70,7 @@ fn defaults(settings: &Settings) -> Value {
         "pacing_interval": in_seconds(config.pacing_interval),
         "preset": config.preset,
         "probe_interval": in_seconds(config.probe_interval()),
-        "replace_crashed": config.replace_crashed,
+        "replace_crashed": config.replaces_crashed(),
         "skip_history": config.skip_history,
         "skip_lagging": config.skip_lagging,
         "stall_timeout": in_seconds(config.stall_timeout),
@@ -79,6 +79,9 @@ fn defaults(settings: &Settings) -> Value {
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,
     });
+    if let Some(retention) = config.chosen_retention() {
+        defaults["member_retention"] = in_seconds(retention).into();
+    }
     if settings.tls.is_some() {
         defaults["transport"] = json!(settings.transport);
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Args;
 use clap::builder::TypedValueParser;
-use rumormill::cluster::{Encryption, ForwardSecrecy, Preset, Seed, Transport};
+use rumormill::cluster::{Encryption, ForwardSecrecy, Preset, Scheduler, Seed, Transport};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -53,6 +53,8 @@ pub(super) struct Flags {
     /// A seed: a node through which to join; may be repeated
     ///
     /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). --peer is an earlier name of this flag.
+    ///
+    /// file:/PATH names a file with one seed in each line. The node notices when that file changes.
     #[arg(long, alias = "peer", value_name = "HOST:PORT")]
     #[arg(help_heading = CLUSTER)]
     #[serde(default, alias = "peers", deserialize_with = "list")]
@@ -71,6 +73,14 @@ pub(super) struct Flags {
     #[arg(help_heading = CLUSTER)]
     #[serde(default, deserialize_with = "readers::members::file")]
     pub(super) expected_size: Option<u32>,
+    /// Declare that a scheduler starts and stops the members, and that none returns with its disk
+    ///
+    /// The cluster then recovers by itself when crashed members have taken its majority away. Set this on all members.
+    ///
+    /// Either value implies --replace-crashed and a --member-retention of 2m, unless these are set.
+    #[arg(long, value_name = "SEEDS", value_parser = schedulers())]
+    #[arg(help_heading = CLUSTER, hide_short_help = true)]
+    pub(super) scheduler: Option<Scheduler>,
     /// How long a failed member stays on the member list, such as 5m [default: 7200 probe intervals]
     ///
     /// Confirmations with --all wait for a failed member as long as it is listed.
@@ -87,9 +97,8 @@ pub(super) struct Flags {
     /// Each member that joins under a new name then makes the cluster forget one failed member, provided that a majority answers the new member.
     ///
     /// Set this on all members, and only if a replaced member never returns.
-    #[arg(long, help_heading = CLUSTER, hide_short_help = true)]
-    #[serde(default)]
-    pub(super) replace_crashed: bool,
+    #[arg(long, action = clap::ArgAction::SetTrue, help_heading = CLUSTER, hide_short_help = true)]
+    pub(super) replace_crashed: Option<bool>,
 
     /// The name in the member list; with the tags, at most 200 bytes
     #[arg(long, help_heading = NODE)]
@@ -379,6 +388,19 @@ fn presets() -> impl TypedValueParser<Value = Preset> {
         ("one-host", "All nodes on one host: a probe every 500 ms"),
         ("local", "A local network: a probe every second"),
         ("wide", "Round trips of up to a second: a probe every two seconds"),
+    ])
+}
+
+fn schedulers() -> impl TypedValueParser<Value = Scheduler> {
+    variants([
+        (
+            "complete-seeds",
+            "--join lists every process; failed members that it lacks are forgotten",
+        ),
+        (
+            "partial-seeds",
+            "The retention runs without a majority; a longer partition can leave two majorities",
+        ),
     ])
 }
 

@@ -1,0 +1,115 @@
+//! Reads a [file of seeds](Seed::File), and notices when it changes.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::network::Network;
+use super::seed::Seed;
+
+/// The maximum size of a file in bytes. That leaves 200 bytes for each member of the largest cluster.
+const LARGEST: u64 = 1 << 20;
+
+/// How often the files are compared with their earlier contents.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The contents of some files at one time. A file that cannot be read has none.
+#[derive(PartialEq)]
+pub(crate) struct Snapshot(Vec<Option<String>>);
+
+impl Snapshot {
+    pub(crate) async fn of(network: &Network, paths: &[PathBuf]) -> Self {
+        let mut contents = Vec::new();
+        for path in paths {
+            contents.push(read(network, path).await.ok());
+        }
+        Self(contents)
+    }
+
+    /// Waits until one of the files differs from this snapshot.
+    pub(crate) async fn outdated(&self, network: &Network, paths: &[PathBuf]) {
+        loop {
+            sleep(INTERVAL).await;
+            if Self::of(network, paths).await != *self {
+                return;
+            }
+        }
+    }
+}
+
+/// The addresses of all seeds in a file. One bad line or failed lookup fails the whole file, since the
+/// remaining seeds would pass for a complete list.
+pub(crate) async fn resolve(network: &Network, path: &Path) -> io::Result<Vec<SocketAddr>> {
+    let mut addresses = Vec::new();
+    for seed in parse(&read(network, path).await?)? {
+        match seed {
+            Seed::Address(address) => addresses.push(address),
+            name => {
+                let found = network.resolve(name.to_string()).await;
+                addresses
+                    .extend(found.map_err(|it| invalid(format!("cannot look up {name}: {it}")))?);
+            }
+        }
+    }
+    Ok(addresses)
+}
+
+async fn read(network: &Network, path: &Path) -> io::Result<String> {
+    let path = path.to_owned();
+    let reading = move || match fs::metadata(&path)? {
+        // Reading a pipe could block for ever.
+        it if !it.is_file() => Err(invalid("it is not a regular file".into())),
+        it if it.len() > LARGEST => Err(invalid("it is larger than 1 MiB".into())),
+        _ => fs::read_to_string(path),
+    };
+    network.unblock(reading).await?
+}
+
+/// Parses one seed in each line. Empty lines and lines that begin with `#` are skipped.
+fn parse(text: &str) -> io::Result<Vec<Seed>> {
+    let lines = (1..).zip(text.lines().map(str::trim));
+    let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
+    let seed = |(number, line): (u32, &str)| match line.parse() {
+        Ok(Seed::File(_)) => {
+            Err(invalid(format!("line {number} names a file; give its seeds instead")))
+        }
+        Ok(seed) => Ok(seed),
+        Err(advice) => Err(invalid(format!("line {number} is not a seed; {advice}"))),
+    };
+    let seeds = lines.map(seed).collect::<io::Result<Vec<_>>>()?;
+    if seeds.is_empty() { Err(invalid("it is empty".into())) } else { Ok(seeds) }
+}
+
+fn invalid(cause: String) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, cause)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_file_yields_all_its_seeds_or_names_its_first_bad_line(
+            lines in prop::collection::vec(" ?(|#.*|a:1|10\\.0\\.0\\.1:7|bad|file:/x)\r?", 0..6),
+        ) {
+            let is_bad = |line: &String| ["bad", "file:/x"].contains(&line.trim());
+            let seeds = Vec::from_iter(lines.iter().flat_map(|it| it.trim().parse::<Seed>()));
+            match (parse(&lines.join("\n")), lines.iter().position(is_bad)) {
+                (Ok(read), None) => prop_assert!(read == seeds && !read.is_empty()),
+                (Err(error), None) => prop_assert!(seeds.is_empty(), "{error}"),
+                (Err(error), Some(index)) => {
+                    let expected = format!("line {} ", index + 1);
+                    prop_assert!(error.to_string().starts_with(&expected), "{error}");
+                }
+                (Ok(read), Some(_)) => prop_assert!(false, "{read:?}"),
+            }
+        }
+    }
+}
