@@ -10,6 +10,7 @@ mod map;
 mod names;
 mod placement;
 mod rotation;
+mod scheduler;
 mod send;
 mod services;
 mod signals;

@@ -12,6 +12,8 @@ import signal
 import subprocess
 import unittest
 from contextlib import ExitStack
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from hosts import PATIENCE, Host, behind, until
 
@@ -115,6 +117,16 @@ class MixedCluster(unittest.TestCase):
         self.end([5, 6], signal.SIGKILL)
         self.await_lists(failed=(5, 6))
         self.start(current=[7, 8], released=[], current_flags="--replace-crashed")
+        self.assert_healthy()
+
+    def test_released_members_count_among_the_answers_to_complete_seeds(self) -> None:
+        seeds = Path(self.enterContext(TemporaryDirectory())) / "seeds"
+        seeds.write_text("".join(f"{address(number)}\n" for number in range(6)))
+        flags = f"--scheduler=complete-seeds --join=file:{seeds}"
+        self.start(current=[0, 3, 4], released=[1, 2, 5], current_flags=flags)
+        self.assert_healthy()
+        self.end([3, 4, 5], signal.SIGKILL)
+        seeds.write_text("".join(f"{address(number)}\n" for number in range(3)))
         self.assert_healthy()
 
     def test_a_current_replica_lags_behind_a_released_writer(self) -> None:
