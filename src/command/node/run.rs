@@ -233,7 +233,12 @@ fn check_data_dir(settings: &Settings) -> Result<()> {
             "a running node uses the data directory {}, so its map was not checked",
             path.display()
         )),
-        Some(obstacle) => log_warn(format_args!("for this user: {:#}", anyhow!(obstacle))),
+        Some(obstacle) => {
+            log_warn(format_args!(
+                "this user could not start the node now: {:#}",
+                anyhow!(obstacle)
+            ));
+        }
         None => {}
     }
     Ok(())

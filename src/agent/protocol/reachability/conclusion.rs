@@ -37,7 +37,7 @@ pub(super) fn of(result: &Reachability, incomplete: Option<String>) -> Vec<Strin
     sentences
 }
 
-/// Warns that the fault may lie on this node's side, if most members have not answered.
+/// Warns that the fault may lie on this node's side, unless a majority of the members has answered.
 fn own_fault(result: &Reachability) -> Option<String> {
     let first = result.members.first()?;
     if result.reaches_nobody() {
@@ -47,27 +47,34 @@ fn own_fault(result: &Reachability) -> Option<String> {
             "this node reaches no other member, so its own link may be at fault; check the firewall and the routes of {own}"
         ));
     }
-    let answered = result.members.len() + members(result, Busy).count();
-    let silent = members(result, Silent).chain(members(result, Failed)).count();
     let zone = first.zone();
     let side = match zone.filter(|_| result.members.iter().all(|it| it.zone() == zone)) {
         Some(zone) => format!("zone {}", printable(zone)),
         None => "the tested members".into(),
     };
-    (silent > answered).then(|| {
-        format!("most members do not answer, so this side may be cut off; check the firewalls around {side}")
+    lacks_majority(result).then(|| {
+        format!("no majority of the members answers, so this side may be cut off; check the firewalls around {side}")
     })
+}
+
+fn lacks_majority(result: &Reachability) -> bool {
+    let answered = result.members.len() + members(result, Busy).count();
+    let silent = members(result, Silent).chain(members(result, Failed)).count();
+    silent >= answered
 }
 
 /// A sentence for each reason why some members have no result.
 fn without_result(result: &Reachability) -> impl Iterator<Item = String> {
-    let (if_silent, if_failed) = if result.reaches_nobody() {
-        ("they may be running", "they may be running")
+    let if_silent = if result.reaches_nobody() {
+        "they may be running"
     } else {
-        (
-            "check the firewall, the process and the host of each",
-            "check firewalls first; restart a member that has crashed, or run `rumormill members forget --failed`",
-        )
+        "check the firewall, the process and the host of each"
+    };
+    // Without a majority, the node refuses to forget failed members.
+    let if_failed = if result.reaches_nobody() || lacks_majority(result) {
+        "they may be running"
+    } else {
+        "check firewalls first; restart a member that has crashed, or run `rumormill members forget --failed`"
     };
     let if_absent =
         "check firewalls first; start a member that is down, or run `rumormill members forget`";

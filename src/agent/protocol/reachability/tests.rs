@@ -145,6 +145,20 @@ async fn a_zone_behind_a_firewall_suspects_its_own_side() -> Result<()> {
 }
 
 #[tokio::test(start_paused = true)]
+async fn half_of_a_cluster_is_not_advised_to_forget_the_other() -> Result<()> {
+    let network = MemoryNetwork::new(7);
+    let zone = |host| if host <= 2 { "a" } else { "b" };
+    let nodes = start((1..=4).map(|host| node(&network, host).zone(zone(host)))).await?;
+    network.partition([1, 2].map(address), [3, 4].map(address));
+    sleep(MINUTE).await;
+
+    let conclusion = test(&nodes[0]).await?.conclusion;
+    assert!(conclusion[0].ends_with("check the firewalls around zone a"), "{conclusion:?}");
+    assert!(!conclusion.concat().contains("forget"), "{conclusion:?}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_test_that_meets_another_is_no_success() -> Result<()> {
     let network = MemoryNetwork::new(7);
     let nodes = start([node(&network, 1), node(&network, 2)]).await?;
