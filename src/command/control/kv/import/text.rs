@@ -126,7 +126,8 @@ impl<'a> Text<'a> {
                 None if self.undecoded.contains(&0) => NotText::Unmarked { line },
                 None => NotText::CodePage { line },
             };
-            let beginning = if self.length <= CHUNK as u64 { &self.undecoded[..] } else { &[] };
+            let is_first_chunk = self.length == self.undecoded.len() as u64;
+            let beginning = if is_first_chunk { &self.undecoded[..] } else { &[] };
             return Err(io::Error::other(ImportError::of_encoding(error, beginning)));
         }
         if !self.has_ended && chunk.ends_with('\r') {
@@ -208,6 +209,13 @@ mod tests {
             let whole = whole.map_err(|it| ImportError::of_encoding(it, &file).to_string());
             prop_assert!(read(&file).map_err(|it| it.to_string()) == whole);
         }
+    }
+
+    #[test]
+    fn the_last_bytes_of_exactly_one_chunk_are_not_taken_for_utf16() {
+        let file = format!("{}\r\0", "x".repeat(CHUNK - 2));
+        let error = read(file.as_bytes()).expect_err("it has a NUL");
+        assert_eq!(error.to_string(), ImportError::Binary(2).to_string());
     }
 
     #[test]
