@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::network::Network;
 use super::seed::Seed;
+use crate::text::decode_text;
 
 /// The maximum size of a file in bytes. That leaves 200 bytes for each member of the largest cluster.
 const LARGEST: u64 = 1 << 20;
@@ -64,9 +65,11 @@ async fn read(network: &Network, path: &Path) -> io::Result<String> {
         // Reading a pipe could block for ever.
         it if !it.is_file() => Err(invalid("it is not a regular file".into())),
         it if it.len() > LARGEST => Err(invalid("it is larger than 1 MiB".into())),
-        _ => fs::read_to_string(path),
+        _ => fs::read(path),
     };
-    network.unblock(reading).await?
+    let bytes = network.unblock(reading).await??;
+    let text = decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
+    Ok(text.as_str().into())
 }
 
 /// Parses one seed in each line. Empty lines and lines that begin with `#` are skipped.

@@ -37,7 +37,7 @@ pub(super) fn remedy(cluster: &Cluster, why: Uncertainty) -> String {
 pub(super) fn prevention(cluster: &Cluster, why: Uncertainty) -> &'static str {
     let lacks_majority = matches!(why, Uncertainty::NoMajority { .. });
     if lacks_majority && cluster.config().scheduler.is_none() && has_new_names(&cluster.members()) {
-        ". Members with new names have joined since the failures. If a scheduler replaces crashed members, run all \
+        ". Members with new names have joined around the time of the failures. If a scheduler replaces crashed members, run all \
          members with --scheduler, so that the cluster forgets such members by itself"
     } else {
         ""

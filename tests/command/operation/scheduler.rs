@@ -59,6 +59,21 @@ fn the_log_names_the_rule_and_says_when_the_majority_is_lost_and_back() {
 }
 
 #[test]
+fn a_sole_survivor_logs_its_lost_majority_and_reads_a_file_with_a_byte_order_mark() {
+    let nodes = Nodes::of("sole-survivor");
+    let (mut lost, at_lost) = nodes.node(&["--expected-size=1"]);
+    let file = folder("sole-survivor-seeds").join("seeds");
+    fs::write(&file, format!("\u{feff}{at_lost}\r\n")).expect("a writable folder");
+    let seed = format!("--join=file:{}", file.display());
+    let (mut survivor, at) =
+        nodes.node(&["--scheduler=complete-seeds", "--expected-size=1", &seed]);
+    survivor.wait_for_stderr("joined");
+    nodes.wait_for(&at, "readiness", |status| status["ready"] == true);
+    lost.kill();
+    survivor.wait_for_stderr("the majority is lost");
+}
+
+#[test]
 fn a_node_names_what_is_wrong_with_its_file_of_seeds_and_joins_once_it_is_mended() {
     let nodes = Nodes::of("seed-file");
     let (_seed, at_seed) = nodes.node(&[]);

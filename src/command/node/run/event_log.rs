@@ -6,7 +6,7 @@ use std::{iter, mem};
 
 use rumormill::SocketPeer;
 use rumormill::cluster::{Cluster, Config, Event, Events, Member, NotReady, Seed, Warning};
-use rumormill::cluster::{Recipients, Requirement, SendError, Uncertainty};
+use rumormill::cluster::{MemberState, Recipients, Requirement, SendError, Uncertainty};
 use rumormill::protocols::membership::Cause;
 use tokio::time::{sleep, timeout};
 
@@ -193,8 +193,18 @@ impl EventLog {
                 self.logged.majority = Some(false);
                 log_warn(format_args!("the majority is lost: {why}"));
             }
+            (Err(_), Some(true)) if self.is_sole_survivor() => {
+                self.logged.majority = Some(false);
+                log_warn("the majority is lost: no other member is live");
+            }
             _ => {}
         }
+    }
+
+    /// Whether some members have failed, and no other is live.
+    fn is_sole_survivor(&self) -> bool {
+        let has_failed = |member: &Member| member.state() == MemberState::Failed;
+        self.cluster.links().is_empty() && self.cluster.members().iter().any(has_failed)
     }
 
     /// Polls and logs the conditions for which the node emits no event.
