@@ -80,7 +80,7 @@ fn assert_references_resolve(document: &Document<'_>) {
     }
 }
 
-/// Asserts that the text of the page names each suite, property and seeded bug.
+/// Asserts that the text of the page names each suite and seeded bug, and each property that can fail.
 fn assert_names_everything(words: &str, reports: &Value) {
     let reports = reports.as_array().expect("a list");
     assert_eq!(reports.len(), SUITES.len());
@@ -92,7 +92,9 @@ fn assert_names_everything(words: &str, reports: &Value) {
         assert_shown(&report["suite"]);
         assert_shown(&report["about"]);
         for property in report["properties"].as_array().expect("a list") {
-            assert_shown(&property["claim"]);
+            let claim = property["claim"].as_str().expect("a text");
+            let is_vacuous = property["catches"].is_null();
+            assert_eq!(words.contains(claim), !is_vacuous, "{claim}");
             assert_shown(&property["notion"]);
         }
         for bug in report["bugs"].as_array().expect("a list") {
