@@ -75,6 +75,9 @@ BUGS = {
     "a-recovered-node-stays-stale": Bug(
         "cluster/lifecycle/readiness.rs", "self.outage.is_unanswered = false", "()"
     ),
+    "a-resumed-node-offers-its-list": Bug(
+        "cluster/lifecycle/wire.rs", "message.digest = 0", "()", search="--seed=46"
+    ),
     "a-shrinking-minority-confirms": Bug("cluster/confirm/audience.rs", "*share > 0.5", "false"),
     "an-address-replaces-a-member": Bug(
         "protocols/lifecycle/absentees.rs", "is_known(id, name)", "false"

@@ -1,6 +1,7 @@
 //! A node says when it cannot vouch for its answers.
 
 mod scaling;
+mod starvation;
 
 use std::time::Duration;
 

@@ -62,6 +62,7 @@ counters! {
     MassCrash: "lists judged after most members had crashed",
     FreshAgain: "maps checked on turning fresh after an outage",
     MarkedStale: "answers of cut-off nodes checked",
+    StarvationJudged: "majorities checked beside starved members",
     Recovered: "members recovered",
     Separation: "long separations reported",
     Indirect: "acknowledgements through another member",

@@ -26,6 +26,7 @@ mod searches;
 mod services;
 mod shrink;
 mod slow_replicas;
+mod starvation;
 mod virtual_seed;
 
 use std::ops::RangeInclusive;
@@ -118,6 +119,11 @@ impl Scenario {
         // Another seed in 50 tests a cluster that must regain its majority by itself.
         if seed % 50 == 16 {
             draw.scheduler();
+            return draw.scenario;
+        }
+        // Another seed in 50 tests a minority that is paused again and again.
+        if seed % 50 == 46 {
+            draw.starve_minority();
             return draw.scenario;
         }
         draw.scenario.checks_availability = [4, 7].contains(&(seed % 10));

@@ -30,6 +30,7 @@ pub(crate) mod pruning;
 pub(crate) mod queries;
 mod rotation;
 pub(crate) mod searches;
+pub(crate) mod starvation;
 mod succession;
 pub(crate) mod topics;
 pub(crate) mod transport;

@@ -42,6 +42,8 @@ pub struct Scenario {
     pub(super) listing: Listing,
     /// Whether a quiet period precedes the recovery, after which a majority must be available.
     pub(super) checks_availability: bool,
+    /// Whether all steps are pauses, during which the other members must stay fresh.
+    pub(super) checks_starvation: bool,
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
@@ -264,6 +266,7 @@ impl Scenario {
             renames: false,
             listing: Listing::default(),
             checks_availability: false,
+            checks_starvation: false,
             is_encrypted: false,
             has_drift: false,
             has_port_mapping: false,

@@ -38,7 +38,7 @@ use self::process::{Pid, State};
 use self::traffic::Datagram;
 use self::workload::load::WARM_UP;
 use super::hosted::Monitor;
-use super::oracles::{Oracles, limits, membership, pruning, transport};
+use super::oracles::{Oracles, limits, membership, pruning, starvation, transport};
 use super::scenario::Action;
 use super::violation::Verdict;
 use super::{Invariant, Run, Scenario, Violation};
@@ -227,6 +227,7 @@ impl<'a> ClusterSim<'a> {
         let members: Vec<_> = cluster.members().collect();
         limits::check(cluster)?;
         pruning::check_majorities(cluster)?;
+        starvation::check(cluster)?;
         members.iter().try_for_each(|pid| transport::check(cluster, *pid))?;
         members.iter().try_for_each(|pid| membership::check_detection(cluster, *pid))?;
         members.iter().try_for_each(|pid| oracles.membership.check_list(cluster, *pid))?;

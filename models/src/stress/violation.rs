@@ -101,6 +101,9 @@ pub enum Invariant {
     Leave,
     /// With complete seeds, only dead members are forgotten as unlisted, and at most one side has a majority.
     Majority,
+    /// Members that form a majority, and reach each other throughout, stay fresh beside a minority
+    /// that is paused again and again.
+    Starvation,
 }
 
 /// An invariant that does not hold.
@@ -169,6 +172,7 @@ impl fmt::Display for Invariant {
             Self::Availability => "a quiet majority is ready, fresh, and confirms",
             Self::Leave => "an orderly departure is not taken for a crash",
             Self::Majority => "complete seeds leave one majority, and spare running members",
+            Self::Starvation => "a majority stays fresh beside starved members",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -221,6 +221,7 @@ impl Endpoint {
         let revision = view.list_revision();
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.with_view(view).add_sought_name(&to, &mut message);
+            lifecycle.with_view(view).withhold_digest(&mut message);
             lifecycle.outdated.withhold(&to, &mut message);
             let (frame, remaining) = services.broadcast.frame(view, &to, message);
             lifecycle.with_view(view).send(transport, remaining.as_deref().unwrap_or(&to), frame);
