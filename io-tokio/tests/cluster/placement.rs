@@ -1,5 +1,6 @@
 //! Owners, and shards that move with their states.
 
+mod damping;
 mod departure;
 
 use std::collections::BTreeSet;

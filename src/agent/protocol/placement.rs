@@ -74,6 +74,9 @@ pub struct Serving {
     /// A sentence that explains why the node currently may not start shards with empty state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<String>,
+    /// Whether the node announces the weight 0 because it has failed repeatedly.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub damped: bool,
 }
 
 impl Placement {
@@ -108,6 +111,7 @@ impl Serving {
             received: status.received,
             received_bytes: status.bytes_received,
             obstacle: status.obstacle.map(|it| it.to_string()),
+            damped: status.is_damped,
         }
     }
 }

@@ -119,9 +119,7 @@ impl Endpoint {
         self.view.advance(now);
         self.request(match config.overlay {
             Some(_) => Request::supply(millionths(value)),
-            None => {
-                Request::describe(self.services.placements.with_tags(&config).announced_profile()?)
-            }
+            None => Request::describe(self.services.placements.profile(&config)?),
         });
         self.request_lifecycle(lifecycle::Request::Rename(config.name.clone()));
         self.view.config = config;

@@ -164,7 +164,11 @@ impl Endpoint {
         if self.services.placements.is_active() {
             let (services, cx) = &mut self.parts();
             services.placements.advance(cx, &mut services.queries);
+            let is_announcement_due = services.placements.apply_damping(cx);
             self.view.runs_shards = self.services.placements.runs_shards();
+            if is_announcement_due {
+                self.announce_placements();
+            }
         }
     }
 
@@ -174,8 +178,8 @@ impl Endpoint {
     /// The profile (the node's name and tags) is set twice on purpose. The repetition makes the
     /// membership protocol send the profile at once, instead of waiting for gossip.
     fn announce_placements(&mut self) {
-        let config = self.services.placements.with_tags(&self.view.config);
-        let profile = config.announced_profile().expect("the tags have space");
+        let profile =
+            self.services.placements.profile(&self.view.config).expect("the tags have space");
         self.request(Request::describe(profile.clone()));
         self.request(Request::describe(profile));
         self.services.placements.invalidate();

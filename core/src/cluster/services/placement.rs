@@ -40,6 +40,7 @@
 //! ```
 
 mod calling;
+mod damping;
 mod departure;
 mod directory;
 mod error;
@@ -81,10 +82,11 @@ use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::cluster::{Config, Member, SendError, Warning};
+use crate::cluster::{Config, ConfigError, Member, SendError, Warning};
 use crate::driver::Recordable;
 use crate::protocols::handover::{Envelope, Leg, Request};
 pub use crate::protocols::handover::{MAX_SHARDS, MAX_STATE, Shard};
+use crate::protocols::membership::Profile;
 use crate::subject::Subject;
 use crate::trace::{Budget, Section};
 use crate::{CallId, SocketPeer};
@@ -134,7 +136,7 @@ impl Placements {
     }
 
     /// Begins to serve a placement. The caller must then announce the node's
-    /// [tags](Self::with_tags).
+    /// [profile](Self::profile).
     pub(crate) fn serve(
         &mut self,
         cx: &mut Cx<'_>,
@@ -162,14 +164,15 @@ impl Placements {
             return Err(PlacementError::Mismatch(refusal(member, name, layout).into()));
         }
         queries.add_handler(cx, handler.as_str())?;
-        let mut server = Server::new(Subject::new(name).expect("it was checked"), handler, options);
+        let subject = Subject::new(name).expect("it was checked");
+        let mut server = Server::new(cx.view, subject, handler, options);
         recording.inspect(|budget| server.record(Section::built_in(MACHINE), budget));
         self.servers.insert(name.into(), server);
         Ok(())
     }
 
     /// Changes this node's weight. The caller must then announce the node's
-    /// [tags](Self::with_tags).
+    /// [profile](Self::profile).
     pub(crate) fn set_weight(
         &mut self,
         cx: &mut Cx<'_>,
@@ -192,19 +195,34 @@ impl Placements {
         name: &str,
         options: Options,
     ) -> Result<(), PlacementError> {
-        let mut config = self.with_tags(config);
+        let mut config = self.with_tags(config, |it| it.options.tag);
         config.tags.insert(Tag::key(name), options.tag.text());
         Ok(config.announced_profile().map(drop)?)
     }
 
+    /// The profile that a node with this `config` announces. It must have space for the undamped
+    /// tags, so that the end of damping cannot fail.
+    pub(crate) fn profile(&self, config: &Config) -> Result<Profile, ConfigError> {
+        self.with_tags(config, |it| it.options.tag).announced_profile()?;
+        self.with_tags(config, Server::announced_tag).announced_profile()
+    }
+
     /// Returns `config` with the tags of the served placements added. They override the
     /// application's tags, so the application cannot replace or remove them.
-    pub(crate) fn with_tags(&self, config: &Config) -> Config {
+    fn with_tags(&self, config: &Config, tag: fn(&Server) -> Tag) -> Config {
         let mut config = config.clone();
+        config.tags.extend(self.servers.iter().map(|(name, it)| (Tag::key(name), tag(it).text())));
         config
-            .tags
-            .extend(self.servers.iter().map(|(name, it)| (Tag::key(name), it.options.tag.text())));
-        config
+    }
+
+    /// Begins or ends the damping of each placement for which that is due. Returns whether the
+    /// caller must announce the node's [profile](Self::profile).
+    pub(crate) fn apply_damping(&mut self, cx: &mut Cx<'_>) -> bool {
+        let mut has_changed = false;
+        for server in self.servers.values_mut() {
+            has_changed |= server.apply_damping(cx);
+        }
+        has_changed
     }
 
     pub(crate) fn served(&self) -> Vec<String> {
@@ -378,6 +396,10 @@ impl Service for Placements {
 
     fn on_member(&mut self, _: &mut Cx<'_>, _: &MemberChange) {
         self.invalidate();
+    }
+
+    fn on_outage(&mut self, cx: &mut Cx<'_>) {
+        self.servers.values_mut().for_each(|it| it.observe_outage(cx));
     }
 
     fn review_members(&mut self, _: &mut Cx<'_>) {

@@ -48,5 +48,7 @@ fn serving(it: &Serving) -> impl Iterator<Item = String> {
     let obstacle = it.obstacle.iter().map(|it| format!("  starts no empty shard: {it}"));
     let large = Vec::from_iter(it.oversized.iter().map(|it| format!("shard {it}")));
     let large = (!large.is_empty()).then(|| format!("  too large to move: {}", some_of(&large)));
-    lines.into_iter().chain(obstacle).chain(large)
+    let damped =
+        it.damped.then(|| "  damped: takes no shards for now, after repeated failures".into());
+    lines.into_iter().chain(obstacle).chain(large).chain(damped)
 }

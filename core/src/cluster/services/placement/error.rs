@@ -7,6 +7,7 @@
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::{MAX_OWNERS, MAX_SHARDS, MAX_STATE, Shard};
 use crate::cluster::{ConfigError, Member, ServiceError};
@@ -128,4 +129,15 @@ pub enum Problem {
     /// that the node does know.
     #[error("has no known participant; start one, or check the name against these: {0:?}")]
     NoParticipant(Vec<String>),
+    /// This node has repeatedly been declared failed, and announces the weight 0 until it has run
+    /// for this long without an outage.
+    #[error(
+        "takes no shards here until this node has run for {0:?} without an outage, since it was declared failed \
+         repeatedly; check its host and its links"
+    )]
+    Damped(Duration),
+    /// This node announces its own weight again. Either it has run long enough without an outage,
+    /// or too few other members take shards.
+    #[error("no longer damps this node, which has its own weight again")]
+    DampingEnded,
 }

@@ -18,9 +18,11 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::damping::Damping;
 use super::departure::{Departure, Milestone};
 use super::directory::Participants;
 use super::jobs::{Mailbox, Outcome, Queued};
+use super::options::Tag;
 use super::silence::Silence;
 use super::survey::Survey;
 use super::table::shard_of;
@@ -68,6 +70,7 @@ pub(super) struct Server {
     /// starting, or a silent participant held up the drain.
     obstructed: u32,
     silence: Silence,
+    damping: Damping,
     drained_at: Duration,
     pub(super) departure: Departure,
     is_last_holder: bool,
@@ -83,13 +86,13 @@ pub(super) struct Server {
     paused: Vec<Shard>,
     /// The members that have offered shards to this node.
     holders: BTreeMap<Shard, SocketPeer>,
-    /// The transfer counters and the current `Obstacle`. The `status` method computes the other
-    /// fields.
+    /// The transfer counters, the current `Obstacle`, and whether the node is damped. The `status`
+    /// method computes the other fields.
     status: ServingStatus,
 }
 
 impl Server {
-    pub(super) fn new(name: Subject, handler: Subject, options: Options) -> Self {
+    pub(super) fn new(view: &NodeView, name: Subject, handler: Subject, options: Options) -> Self {
         Self {
             name,
             handler,
@@ -101,6 +104,7 @@ impl Server {
             has_taker: false,
             obstructed: 0,
             silence: Silence::default(),
+            damping: Damping::new(view.config.probe_interval()),
             drained_at: Duration::ZERO,
             departure: Departure::default(),
             is_last_holder: false,
@@ -129,7 +133,32 @@ impl Server {
         }
     }
 
+    /// The tag that this node announces. Damping leaves the application's weight in `options`.
+    pub(super) fn announced_tag(&self) -> Tag {
+        if self.status.is_damped { self.options.weight(0).tag } else { self.options.tag }
+    }
+
+    pub(super) fn observe_outage(&mut self, cx: &Cx<'_>) {
+        let is_in_outage = cx.lifecycle.outage().is_some() || cx.lifecycle.has_resumed();
+        let hold = self.damping.hold();
+        self.damping.observe(cx.now, is_in_outage);
+        // Before the node withdraws, `follow` must count the members that would take its shards.
+        self.is_stale |= self.damping.hold() != hold;
+    }
+
+    /// Begins or ends the damping if that is due, and returns whether it was.
+    pub(super) fn apply_damping(&mut self, cx: &mut Cx<'_>) -> bool {
+        let hold = self.damping.hold();
+        if self.is_stale || self.status.is_damped == hold.is_some() {
+            return false;
+        }
+        self.status.is_damped = hold.is_some();
+        warn(cx, self.name.as_str(), hold.map_or(Problem::DampingEnded, Problem::Damped));
+        true
+    }
+
     pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
+        self.observe_outage(cx);
         self.is_stale |= self.status.obstacle.is_some() || !is_list_reliable(cx.lifecycle);
         self.survey.iter_mut().for_each(|it| it.review(cx));
         for shard in mem::take(&mut self.paused) {
@@ -169,7 +198,11 @@ impl Server {
         participants: &mut Participants,
     ) {
         self.is_stale = false;
-        self.has_taker = participants.live().any(|(_, weight)| *weight > 0);
+        let me = cx.view.id();
+        let takers = participants.live().filter(|(_, weight)| *weight > 0);
+        self.has_taker = takers.clone().next().is_some();
+        let other_takers = takers.filter(|(member, _)| member.id() != me).count();
+        self.damping.on_takers(other_takers, participants.live().count());
         // A leaving node refuses calls if no other member can take its shards. The calls would
         // delay its departure, and would only change states that are about to be lost.
         queries.divert(&self.handler, self.has_taker || !cx.lifecycle.is_leaving());
@@ -177,7 +210,6 @@ impl Server {
         let fingerprint = participants.fingerprint();
         let may_create = self.status.obstacle.is_none();
         let known = self.machine.view();
-        let me = cx.view.id();
         if (known.fingerprint, known.may_create) == (fingerprint, may_create) {
             return;
         }
@@ -276,6 +308,10 @@ impl Server {
                 warn(cx, self.name.as_str(), Problem::TooLarge(shard, bytes))
             }
             Notice::HeldBy(holder, shards) => {
+                let is_second_holder = shards.iter().any(|it| self.machine.held().contains(it));
+                if is_second_holder && !self.options.tag.layout.waits_for_failed {
+                    self.is_stale |= self.damping.on_second_holder(cx.now);
+                }
                 self.holders.extend(shards.into_iter().map(|shard| (shard, holder)));
             }
             Notice::Drained => {
@@ -407,8 +443,10 @@ impl Server {
     pub(super) fn drained(&self) -> Result<(), PlacementError> {
         let held = self.machine.held();
         let sending = self.machine.sending().count();
+        // A node that is only damped will take shards again.
+        let is_only_damped = self.announced_tag() != self.options.tag;
         Err(match () {
-            () if self.machine.is_drained() => return Ok(()),
+            () if self.machine.is_drained() && !is_only_damped => return Ok(()),
             () if held.is_empty() || sending > 0 => PlacementError::Draining(held.len() + sending),
             () if !self.has_taker => PlacementError::NoTaker(held.len()),
             () if held.is_subset(self.machine.oversized()) => {

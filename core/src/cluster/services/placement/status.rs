@@ -55,6 +55,9 @@ pub struct ServingStatus {
     pub oversized: Vec<Shard>,
     /// What prevents the node from starting empty shards, if anything.
     pub obstacle: Option<Obstacle>,
+    /// Whether the node announces the weight 0 because it has
+    /// [failed repeatedly](super::Problem::Damped).
+    pub is_damped: bool,
     /// Shards that the node has started empty, because they were new or lost.
     pub created: u64,
     /// Shards that the node has started with another member's state.
