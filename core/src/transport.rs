@@ -8,7 +8,7 @@
 //!   service chooses their [`Class`].
 //! - Each hosted protocol has its own queue on the path, called a [`Lane`].
 //! - Probes, confirmations, polls, digests and life cycle messages bypass the path. Each is sent at
-//!   once in its own datagram.
+//!   once in its own datagram. So are the copies of a handover's overdue `Check` and `Checked`.
 //!
 //! Early builds of 0.1.0 and the low-level API do not support paths. A peer shows its support when
 //! it joins, or by answering a [`hello`]. Until then, broadcast messages are sent to it as plain

@@ -2,6 +2,7 @@
 
 mod damping;
 mod departure;
+mod loss;
 
 use std::collections::BTreeSet;
 use std::future::pending;

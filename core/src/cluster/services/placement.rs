@@ -47,6 +47,7 @@ mod error;
 mod jobs;
 mod options;
 mod ownership;
+mod reminders;
 mod serving;
 mod silence;
 mod status;

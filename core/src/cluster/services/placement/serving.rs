@@ -23,6 +23,7 @@ use super::departure::{Departure, Milestone};
 use super::directory::Participants;
 use super::jobs::{Mailbox, Outcome, Queued};
 use super::options::Tag;
+use super::reminders::Reminders;
 use super::silence::Silence;
 use super::survey::Survey;
 use super::table::shard_of;
@@ -70,6 +71,7 @@ pub(super) struct Server {
     /// starting, or a silent participant held up the drain.
     obstructed: u32,
     silence: Silence,
+    reminders: Reminders,
     damping: Damping,
     drained_at: Duration,
     pub(super) departure: Departure,
@@ -104,6 +106,7 @@ impl Server {
             has_taker: false,
             obstructed: 0,
             silence: Silence::default(),
+            reminders: Reminders::default(),
             damping: Damping::new(view.config.probe_interval()),
             drained_at: Duration::ZERO,
             departure: Departure::default(),
@@ -119,7 +122,10 @@ impl Server {
     }
 
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
-        if self.is_stale || !self.touched.is_empty() { Some(now) } else { self.host.deadline() }
+        if self.is_stale || !self.touched.is_empty() {
+            return Some(now);
+        }
+        self.host.deadline().into_iter().chain(self.reminders.deadline()).min()
     }
 
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
@@ -130,6 +136,9 @@ impl Server {
             if !(self.is_last_holder && matches!(timer, Event::Timer(Timer::Retry))) {
                 self.step(cx, timer);
             }
+        }
+        if let Some((to, request)) = self.reminders.poll(cx.now, &self.machine) {
+            cx.send(&to, Frame::Handover(self.name.clone(), request.into()));
         }
     }
 
@@ -213,6 +222,8 @@ impl Server {
         if (known.fingerprint, known.may_create) == (fingerprint, may_create) {
             return;
         }
+        // A new view begins all checks anew.
+        self.reminders = Reminders::default();
         let table = participants.table(1);
         let owners =
             (0..table.shards()).flat_map(|it| table.owners_of(it)).map(|it| it.id()).collect();
@@ -264,6 +275,7 @@ impl Server {
         };
         if let Some(origin) = origin {
             self.silence.on_message(cx.now, origin, &envelope.message);
+            self.reminders.on_message(origin, &envelope.message);
             if let Message::Got(_) = envelope.message {
                 self.departure.on_progress(cx.now);
             }
@@ -272,9 +284,15 @@ impl Server {
     }
 
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
-        let Self { name, machine, host, .. } = &mut *self;
+        let Self { name, machine, host, reminders, .. } = &mut *self;
         let input = Input::Event(event);
         for (to, envelope) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
+            for &hop in to.iter() {
+                reminders.on_send(cx.now, hop, &envelope);
+                if reminders.repeats_answer(hop, &envelope) {
+                    cx.send(&[hop], Frame::Handover(name.clone(), envelope.clone()));
+                }
+            }
             send(cx, &to, name, envelope);
         }
         while let Some(notice) = self.host.poll_notice() {
