@@ -108,7 +108,7 @@ pub struct Outgoing {
 pub struct SendFailures {
     /// The socket's buffer or the transmit queue was full. To a protocol it is a lost message.
     pub no_room: u64,
-    /// There is no route to the destination.
+    /// There is no route to the destination, or nothing receives there.
     pub unreachable: u64,
     /// All other reasons.
     pub other: u64,

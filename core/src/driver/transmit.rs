@@ -75,7 +75,7 @@ enum Cause {
 impl SendFailure {
     /// The socket's buffer was full.
     pub const BUFFER_FULL: Self = Self { cause: Cause::BufferFull, sent: 0 };
-    /// There is no route to the destination.
+    /// There is no route to the destination, or nothing receives there.
     pub const UNREACHABLE: Self = Self { cause: Cause::Unreachable, sent: 0 };
     /// Any other error.
     pub const OTHER: Self = Self { cause: Cause::Other, sent: 0 };

@@ -10,13 +10,14 @@ use rumormill_core::cluster::Warning;
 use rumormill_core::driver::{MAX_DATAGRAM, SendFailure, Transmit};
 use tokio::time::{Instant, sleep_until};
 
-use super::udp::failure;
+use super::udp;
 use crate::system::lock;
 
 /// After this many wake-ups in a row without a datagram, the node rests before each further attempt.
 const FRUITLESS: u32 = 16;
 
-/// This many empty datagrams in a row are an error. A node never sends one, but a stream that has ended reads like them.
+/// This many reads in a row that yield an empty datagram or an unreachable peer are an error. A single one is
+/// harmless, but a stream that has ended or was reset reads like that for ever.
 const EMPTY: u32 = 256;
 
 const REST: Duration = Duration::from_millis(20);
@@ -32,7 +33,11 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 ///
 /// The node survives any error of its socket. It counts the error in its metrics, and reports
 /// [`Warning::SocketFailed`] once a minute. It keeps trying the socket, at most 50 times a second. So a closed
-/// socket is like a partition: the node stops being ready, and rejoins if the socket recovers.
+/// socket is like a partition: the node stops being ready, and rejoins if the socket recovers. A panic in the
+/// socket stops the node.
+///
+/// From `try_send` and `try_receive`, these errors mean that one peer is unreachable, and cause no warning:
+/// `HostUnreachable`, `NetworkUnreachable`, `ConnectionRefused`, `ConnectionReset` and `NotFound`.
 pub trait DatagramSocket: Send + 'static {
     /// The address at which the socket receives. Other nodes send to it, unless the node
     /// [advertises](crate::cluster::ClusterBuilder::advertise) another.
@@ -199,20 +204,27 @@ impl Custom {
         }
         let socket =
             self.socket.as_mut().filter(|_| !self.has_failed).ok_or(ErrorKind::WouldBlock)?;
+        let mut unreachable = None;
         for _ in 0..EMPTY {
-            let (length, source) = socket.try_receive(&mut self.buffer)?;
-            if length > self.buffer.len() {
-                return Err(io::Error::other(
-                    "`try_receive` has returned a length beyond its buffer",
-                ));
-            }
-            if length > 0 {
-                return Ok((length, source));
+            match socket.try_receive(&mut self.buffer) {
+                Ok((0, _)) => {}
+                Ok((length, _)) if length > self.buffer.len() => {
+                    return Err(io::Error::other(
+                        "`try_receive` has returned a length beyond its buffer",
+                    ));
+                }
+                // Windows reports an earlier datagram to a closed port at the next receive.
+                Err(error) if failure(&error) == SendFailure::UNREACHABLE => {
+                    unreachable = Some(error);
+                }
+                result => return result,
             }
         }
-        Err(io::Error::other(
-            "`try_receive` keeps returning empty datagrams; its stream may have ended",
-        ))
+        Err(unreachable.unwrap_or_else(|| {
+            io::Error::other(
+                "`try_receive` keeps returning empty datagrams; its stream may have ended",
+            )
+        }))
     }
 
     fn warn(&mut self, error: &io::Error) {
@@ -222,6 +234,15 @@ impl Custom {
             let failure = format!("the supplied socket has failed: {error}");
             self.lender.upgrade().inspect(|slot| lock(slot).latest_failure = Some(failure));
         }
+    }
+}
+
+/// Unlike UDP, a Unix socket or a tunnel knows at once that a peer has crashed or has removed its socket file.
+fn failure(error: &io::Error) -> SendFailure {
+    use ErrorKind::{ConnectionRefused, ConnectionReset, NotFound};
+    match error.kind() {
+        ConnectionRefused | ConnectionReset | NotFound => SendFailure::UNREACHABLE,
+        _ => udp::failure(error),
     }
 }
 

@@ -35,6 +35,12 @@ enum Fault {
     Overrun,
     /// `try_receive` keeps returning a length of 0, as a stream does at its end.
     Ended,
+    /// `try_receive` keeps reporting a reset, as a broken tunnel may.
+    Reset,
+    /// Each datagram is refused with this error, since its recipient has crashed.
+    Refused(ErrorKind),
+    /// As `Refused`, but the next `try_receive` reports the error, as on Windows.
+    Bounced(ErrorKind),
 }
 
 /// Connects the sockets. Only the socket with port 2 has the fault.
@@ -52,6 +58,7 @@ struct Socket {
     address: SocketAddr,
     incoming: mpsc::Receiver<Datagram>,
     next: Option<Datagram>,
+    bounced: Option<ErrorKind>,
 }
 
 impl Hub {
@@ -60,7 +67,7 @@ impl Hub {
         let address = SocketAddr::from(([192, 0, 2, 1], port));
         let (sender, incoming) = mpsc::channel(32);
         self.queues.lock().expect("no panic").insert(address, sender);
-        let socket = Socket { hub: Arc::clone(self), address, incoming, next: None };
+        let socket = Socket { hub: Arc::clone(self), address, incoming, next: None, bounced: None };
         Cluster::builder().socket(socket).seed("192.0.2.1:1").keys(Key::from_bytes([7; 32]))
     }
 
@@ -99,11 +106,15 @@ impl DatagramSocket for Socket {
     }
 
     fn try_receive(&mut self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
+        if let Some(kind) = self.bounced.take() {
+            return Err(kind.into());
+        }
         let next = self.next.take().or_else(|| self.incoming.try_recv().ok());
         match (self.fault(), next) {
             (Fault::Closed | Fault::Unreadable, _) => Err(ErrorKind::BrokenPipe.into()),
             (Fault::Overrun, _) => Ok((usize::MAX, self.address)),
             (Fault::Ended, _) => Ok((0, self.address)),
+            (Fault::Reset, _) => Err(ErrorKind::ConnectionReset.into()),
             (Fault::None, Some((datagram, source))) => {
                 buffer[..datagram.len()].copy_from_slice(&datagram);
                 Ok((datagram.len(), source))
@@ -113,8 +124,11 @@ impl DatagramSocket for Socket {
     }
 
     fn try_send(&mut self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
-        if self.fault() == Fault::Closed {
-            return Err(ErrorKind::BrokenPipe.into());
+        match self.fault() {
+            Fault::Closed => return Err(ErrorKind::BrokenPipe.into()),
+            Fault::Refused(kind) => return Err(kind.into()),
+            Fault::Bounced(kind) => self.bounced = Some(kind),
+            _ => {}
         }
         self.hub.longest.fetch_max(datagram.len() as u64, Relaxed);
         let queues = self.hub.queues.lock().expect("no panic");
@@ -152,11 +166,12 @@ async fn encrypted_services_work_on_a_socket_with_a_short_queue() -> Outcome {
 
 #[tokio::test(start_paused = true)]
 async fn a_failing_socket_is_reported_without_spinning_and_can_recover() -> Outcome {
-    for fault in [Fault::Closed, Fault::Unreadable, Fault::Overrun, Fault::Ended, Fault::Restless] {
+    use Fault::{Closed, Ended, Overrun, Reset, Restless, Unreadable};
+    for fault in [Closed, Unreadable, Overrun, Ended, Reset, Restless] {
         let hub = Arc::<Hub>::default();
         let [_a, b] = hub.pair().await?;
         hub.set(fault);
-        let fails = fault != Fault::Restless;
+        let fails = fault != Restless;
         assert_eq!(warnings(&b, 90 * SECOND).await, if fails { 2 } else { 0 }, "{fault:?}");
         assert_eq!(b.metrics().counters.incoming.failures > 0, fails, "{fault:?}");
         assert!(b.readiness().is_err() && hub.wake_ups.load(Relaxed) < 90 * 51, "{fault:?}");
@@ -164,6 +179,26 @@ async fn a_failing_socket_is_reported_without_spinning_and_can_recover() -> Outc
         hub.set(Fault::None);
         sleep(30 * SECOND).await;
         assert!(matches!(b.send("back").await?, Met(_)), "{fault:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_crashed_peer_is_no_failure_of_the_socket() -> Outcome {
+    use ErrorKind::{ConnectionRefused, ConnectionReset, HostUnreachable, NotFound};
+    for kind in [ConnectionRefused, ConnectionReset, NotFound, HostUnreachable] {
+        for fault in [Fault::Refused(kind), Fault::Bounced(kind)] {
+            let hub = Arc::<Hub>::default();
+            let [a, b] = hub.pair().await?;
+            a.abort().await;
+            hub.set(fault);
+            assert_eq!(warnings(&b, 30 * SECOND).await, 0, "{fault:?}");
+            assert!(b.member(a.id()).is_some_and(|it| !it.is_live()), "{fault:?}");
+
+            let counters = b.metrics().counters;
+            assert_eq!(counters.outgoing.failures.unreachable > 0, fault == Fault::Refused(kind));
+            assert_eq!((counters.outgoing.failures.other, counters.incoming.failures), (0, 0));
+        }
     }
     Ok(())
 }
