@@ -33,6 +33,7 @@ mod gathering;
 pub mod gauges;
 mod handlers;
 pub mod hosting;
+mod join_error;
 mod keys;
 pub mod map;
 mod moving;
@@ -65,8 +66,9 @@ pub use crate::net::advertise::AdvertiseError;
 pub use crate::net::custom::DatagramSocket;
 pub use crate::net::memory::MemoryNetwork;
 pub use crate::net::seed::{InvalidSeed, Seed};
-pub use builder::{ClusterBuilder, JoinError};
+pub use builder::ClusterBuilder;
 pub use events::Events;
+pub use join_error::JoinError;
 pub use keys::RotateKey;
 pub use rumormill_core::cluster::*;
 pub use search::Search;
@@ -82,6 +84,33 @@ pub use crate::net::tls;
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background.
+///
+/// Most programs need only these ten methods:
+///
+/// | method | use it to |
+/// |---|---|
+/// | [`builder`](Self::builder) | configure a node, and join a cluster |
+/// | [`readiness`](Self::readiness) | answer a readiness probe |
+/// | [`members`](Self::members) | read the member list |
+/// | [`events`](Self::events) | receive messages, membership changes and warnings |
+/// | [`broadcast`](Self::broadcast) | send a message to all members |
+/// | [`send`](Self::send) | do the same, and learn who has the message |
+/// | [`map`](Self::map) | read, write and watch shared state |
+/// | [`publish`](Self::publish) | send a message to the subscribers of a topic |
+/// | [`subscribe`](Self::subscribe) | receive the messages of a topic |
+/// | [`leave`](Self::leave) | shut down without being taken for crashed |
+///
+/// The other methods form these groups:
+///
+/// | group | begin with |
+/// |---|---|
+/// | calls between members | [`query`](Self::query), [`call`](Self::call), [`respond`](Self::respond) |
+/// | further services | [`placement`](Self::placement), [`gauge`](Self::gauge), [`search`](Self::search), [`protocol`](Self::protocol) |
+/// | this node's identity and settings | [`address`](Self::address), [`config`](Self::config), [`set_tag`](Self::set_tag), [`set_seeds`](Self::set_seeds) |
+/// | failures and partitions | [`freshness`](Self::freshness), [`forget`](Self::forget) |
+/// | encryption | [`rotate_key`](Self::rotate_key), [`set_encryption`](Self::set_encryption) |
+/// | monitoring | [`metrics`](Self::metrics), [`observe`](Self::observe), [`reachability`](Self::reachability) |
+/// | other ways to stop | [`leave_within`](Self::leave_within), [`abort`](Self::abort), [`closed`](Self::closed) |
 ///
 /// All methods are cancel safe. The synchronous ones read local state, and work after the node has stopped, too.
 ///
@@ -373,7 +402,8 @@ impl Cluster {
 
     /// Leaves the cluster gracefully, and stops the node for all clones. For up to ten seconds, the
     /// node flushes what it has sent and [drains](placement::Placement::drain) its shards. Then it
-    /// announces its departure. Once polled, the departure goes on even if the future is dropped.
+    /// announces its departure, which takes up to 2 s more. Once polled, the departure goes on even if
+    /// the future is dropped.
     ///
     /// The flush takes longer while shards are moving, or a [lagging](Config::lag_allowance)
     /// subscriber is catching up. Shards that no member takes are
@@ -391,7 +421,8 @@ impl Cluster {
         self.drain_and_leave(FLUSH_TIMEOUT).await
     }
 
-    /// As [`leave`](Self::leave), with another timeout in place of the ten seconds.
+    /// As [`leave`](Self::leave), with another timeout in place of the ten seconds. Announcing the
+    /// departure can take 2 s beyond the timeout.
     ///
     /// # Errors
     /// The messages that a live member has not confirmed.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use rumormill_core::cluster::{
-    Config, EndpointBuilder, ForwardSecrecy, NotReady, Preset, StartError,
+    Config, EndpointBuilder, ForwardSecrecy, NotReady, Preset, Scheduler, StartError,
 };
 use rumormill_core::driver::Mismatch;
 use rumormill_core::unstable::lifecycle;
@@ -22,9 +22,7 @@ use super::keys::{KeyStore, StoreKeys};
 use super::resolver::Resolver;
 use super::shared::Shared;
 use super::task::Task;
-use super::{
-    AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, Transport, moving,
-};
+use super::{Cluster, JoinError, MemoryNetwork, Seed, Transport, moving};
 use crate::catalogue::{Catalogue, Memory};
 use crate::net::addresses::{check_advertised, check_advertised_ip};
 use crate::net::advertise::{Advertise, routes};
@@ -35,7 +33,7 @@ use crate::net::tcp::{Security, Tcp};
 use crate::net::udp::Udp;
 use crate::runtime::Runtime;
 use crate::storage::data_dir::{Store, StoreError, inspect};
-use crate::{KeyFileError, KeyRing, SpawnError};
+use crate::{KeyFileError, KeyRing};
 
 /// How long `join` waits while this node is founding a new cluster, in probe intervals. This is the
 /// longest time that founding can take, plus ten intervals for the node to announce itself.
@@ -53,9 +51,13 @@ const FAMILY_DELAY: Duration = Duration::from_secs(1);
 #[must_use]
 pub struct ClusterBuilder {
     config: Config,
-    /// `name`, `zone`, `max_datagram` and `skips_lagging` override `config`, in whichever order they are set.
+    /// The fields from here to `skips_lagging` override `config`, in whichever order they are set.
     name: Option<String>,
+    label: Option<String>,
     zone: Option<String>,
+    expected_size: Option<u32>,
+    scheduler: Option<Scheduler>,
+    linger: Option<Duration>,
     max_datagram: Option<usize>,
     skips_lagging: bool,
     tags: Vec<(String, String)>,
@@ -79,79 +81,16 @@ pub struct ClusterBuilder {
     endpoint: EndpointBuilder,
 }
 
-/// Why a node has not started or joined. Its `Debug` output is its message, so `main` can return it.
-#[derive(thiserror::Error)]
-#[non_exhaustive]
-pub enum JoinError {
-    /// A setting is invalid.
-    #[error(transparent)]
-    Start(#[from] StartError),
-    /// The key file cannot be used.
-    #[error(transparent)]
-    KeyFile(#[from] KeyFileError),
-    /// The data directory cannot be used.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// A seed is malformed.
-    #[error("`{0}` is not a seed: {1}")]
-    InvalidSeed(String, InvalidSeed),
-    /// The bind address is malformed.
-    #[error("`{0}` is not a socket address; give an IP address and a port, such as 192.0.2.7:7101")]
-    InvalidAddress(String),
-    /// The address to advertise is malformed.
-    #[error(
-        "cannot advertise `{0}`; give an IP address with or without a port, an interface or a subnet, such as \
-         192.0.2.7:7101, eth0 or 192.0.2.0/24"
-    )]
-    InvalidAdvertise(String),
-    /// The host has no address to advertise, or several.
-    #[error(transparent)]
-    Advertise(#[from] AdvertiseError),
-    /// The addresses of the host cannot be listed.
-    #[error("cannot list the addresses of this host; advertise an IP address")]
-    Interfaces(#[source] io::Error),
-    /// A seed or the advertised address is unusable with the bind address.
-    #[error(transparent)]
-    Address(#[from] AddressError),
-    /// No seed resolves to a routable address. Contains one of the seeds.
-    #[error("cannot look up or reach the seed {0}")]
-    Resolve(String, #[source] io::Error),
-    /// The socket cannot be bound.
-    #[error(transparent)]
-    Bind(#[from] SpawnError),
-    /// The timeout has passed, or a setting differs from that of the seeds.
-    #[error("cannot join through {}: {reason}{}", seeds.join(" or "), parenthesized(connection_error))]
-    #[non_exhaustive]
-    NotJoined {
-        /// The seeds.
-        seeds: Vec<String>,
-        /// Why the node is not ready.
-        reason: NotReady,
-        /// Over TCP, why the latest connection has failed. On a supplied socket, the socket's error.
-        connection_error: Option<String>,
-    },
-    /// The [dedicated thread](ClusterBuilder::dedicated_thread) or its runtime cannot be created.
-    #[error("cannot start the thread of the node; check the limits on threads and open files")]
-    Thread(#[source] io::Error),
-    /// The node has both a [supplied socket](ClusterBuilder::socket), and TCP or TLS.
-    #[error(
-        "a supplied socket cannot use TCP or TLS; remove one of the two, and encrypt with a shared key"
-    )]
-    SocketWithTcp,
-    /// The address of a [supplied socket](ClusterBuilder::socket) has port 0.
-    #[error("the `local_address` of the supplied socket has port 0; give each node its own port")]
-    SocketWithoutPort,
-    /// A node from a clone of the builder runs on the [supplied socket](ClusterBuilder::socket).
-    #[error("another node is using the supplied socket; stop it, or give each node its own socket")]
-    SocketInUse,
-}
-
 impl Default for ClusterBuilder {
     fn default() -> Self {
         Self {
             config: Config::default(),
             name: None,
+            label: None,
             zone: None,
+            expected_size: None,
+            scheduler: None,
+            linger: None,
             max_datagram: None,
             skips_lagging: false,
             tags: Vec::new(),
@@ -176,7 +115,8 @@ impl Default for ClusterBuilder {
 }
 
 impl ClusterBuilder {
-    /// Replaces the default settings by a [`Config`] or a [`Preset`](super::Preset).
+    /// Replaces the default settings by a [`Config`] or a [`Preset`](super::Preset). A setting that has a
+    /// method of its own, such as [`label`](Self::label), takes precedence in whichever order you call the two.
     pub fn config(self, config: impl Into<Config>) -> Self {
         Self { config: config.into(), ..self }
     }
@@ -184,6 +124,26 @@ impl ClusterBuilder {
     /// Names this node on the member list.
     pub fn name(self, name: impl Into<String>) -> Self {
         Self { name: Some(name.into()), ..self }
+    }
+
+    /// Names the cluster. Nodes with different [labels](Config::label) do not join each other.
+    pub fn label(self, label: impl Into<String>) -> Self {
+        Self { label: Some(label.into()), ..self }
+    }
+
+    /// Sets [`Config::expected_size`], so that a restarted or cut-off node cannot mistake itself for the whole cluster.
+    pub fn expected_size(self, members: u32) -> Self {
+        Self { expected_size: Some(members), ..self }
+    }
+
+    /// Sets [`Config::scheduler`], for members that a scheduler such as Kubernetes replaces under new names.
+    pub fn scheduler(self, scheduler: Scheduler) -> Self {
+        Self { scheduler: Some(scheduler), ..self }
+    }
+
+    /// Sets [`Config::linger`], so that the small updates of many members share datagrams.
+    pub fn linger(self, linger: Duration) -> Self {
+        Self { linger: Some(linger), ..self }
     }
 
     /// Sets the [zone](Config::zone) of this node.
@@ -211,6 +171,9 @@ impl ClusterBuilder {
     ///
     /// The clones of this builder share the socket, and only one of their nodes can run at a time. The socket is
     /// dropped once that node has stopped and all these builders are gone.
+    ///
+    /// A tokio socket is driven by the runtime that created it. If the application blocks that runtime, the node
+    /// answers no probes and can be declared failed, even on a [dedicated thread](Self::dedicated_thread).
     pub fn socket(self, socket: impl DatagramSocket) -> Self {
         let socket = Supplied::new(socket);
         Self { bind: Some(socket.address().to_string()), socket: Some(socket), ..self }
@@ -344,6 +307,7 @@ impl ClusterBuilder {
 
     /// Runs the node on a thread of its own, so that it answers probes while the application blocks its runtime. A node that
     /// is started outside a tokio runtime always has one. Any executor can poll the futures of a [`Cluster`].
+    /// A [supplied socket](Self::socket) may still depend on the application's runtime.
     ///
     /// [Handlers](Cluster::respond) and [`store_keys`](Self::store_keys) run in the tokio runtime
     /// that started the node. If there is no such runtime or it has shut down, they run on a thread
@@ -439,7 +403,7 @@ impl ClusterBuilder {
         let Some(directory) = &self.data_dir else { return Ok(None) };
         let inspection = inspect(directory)?;
         if let Some(snapshot) = &inspection.snapshot {
-            check_cluster(snapshot, &self.config)?;
+            check_cluster(snapshot, &self.effective_config())?;
         }
         Ok(inspection.obstacle)
     }
@@ -684,7 +648,11 @@ impl ClusterBuilder {
     fn effective_config(&self) -> Config {
         let mut config = self.config.clone();
         config.name = self.name.clone().unwrap_or(config.name);
+        config.label = self.label.clone().unwrap_or(config.label);
         config.zone = self.zone.clone().unwrap_or(config.zone);
+        config.expected_size = self.expected_size.or(config.expected_size);
+        config.scheduler = self.scheduler.or(config.scheduler);
+        config.linger = self.linger.unwrap_or(config.linger);
         config.skip_lagging |= self.skips_lagging;
         config.tags.extend(self.tags.iter().cloned());
         if self.security.is_encrypted() && config.forward_secrecy == ForwardSecrecy::Require {
@@ -748,10 +716,6 @@ impl ClusterBuilder {
     }
 }
 
-fn parenthesized(text: &Option<String>) -> String {
-    text.as_ref().map(|it| format!(" ({it})")).unwrap_or_default()
-}
-
 fn parse(address: &Option<String>) -> Result<Option<SocketAddr>, JoinError> {
     let parse = |text: &String| text.parse().map_err(|_| JoinError::InvalidAddress(text.clone()));
     address.as_ref().map(parse).transpose()
@@ -760,12 +724,5 @@ fn parse(address: &Option<String>) -> Result<Option<SocketAddr>, JoinError> {
 impl fmt::Debug for ClusterBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ClusterBuilder").field("seeds", &self.seeds).finish_non_exhaustive()
-    }
-}
-
-impl fmt::Debug for JoinError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")?;
-        std::error::Error::source(self).map_or(Ok(()), |source| write!(f, ": {source}"))
     }
 }

@@ -30,6 +30,10 @@ impl Cluster {
     /// The first stream includes the events since the node started; later streams begin when they
     /// are created. Before the first call there is no backpressure: the node keeps the latest 16
     /// MiB, and reports earlier messages as missed. Drop a stream that you no longer read.
+    ///
+    /// Most programs match only `Message`, `Missed`, `Joined`, `Failed`, `Recovered`, `Left` and `Warning`.
+    /// About half of the variants of [`Event`] never appear here. They are the results and requests of an
+    /// [`Endpoint`](super::Endpoint), which `Cluster` returns from its methods or handles itself.
     pub fn events(&self) -> Events {
         self.open_stream(Role::Consumer)
     }

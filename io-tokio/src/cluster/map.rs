@@ -135,8 +135,11 @@ impl Map {
     /// the map when this node joined.
     ///
     /// A node without seeds or other members waits for six probe intervals. It may have just
-    /// restarted, and the wait gives its former cluster time to find it. Set an [expected
-    /// size](super::Config::expected_size) to avoid this wait.
+    /// restarted, and the wait gives its former cluster time to find it. An [expected
+    /// size](super::Config::expected_size) of 1 avoids this wait.
+    ///
+    /// With a greater expected size, the call waits for a majority of that size, without a timeout. So
+    /// start all nodes before you await this call on any of them.
     ///
     /// # Errors
     /// If the node has left, or is a client.

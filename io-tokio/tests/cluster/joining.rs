@@ -1,7 +1,8 @@
 //! Seeds, and settings that differ.
 
 use rumormill_tokio::cluster::{
-    JoinError, MAX_MESSAGE, MemoryNetwork, NotReady, Outcome, OverlayConfig, Preset,
+    ClusterBuilder, JoinError, MAX_MESSAGE, MemoryNetwork, NotReady, Outcome, OverlayConfig,
+    Preset, Scheduler,
 };
 use rumormill_tokio::{Key, KeyRing};
 use tokio::time::sleep;
@@ -27,6 +28,32 @@ async fn a_setting_that_must_agree_is_named_and_the_node_stays_out() -> Result {
             assert_eq!(seed.members().len(), 1);
         }
     }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_settings_of_the_builder_override_its_config_in_either_order() -> Result {
+    let network = MemoryNetwork::new(1);
+    let given = config(|it| {
+        it.label = "given".into();
+        it.expected_size = Some(5);
+        it.scheduler = Some(Scheduler::PartialSeeds);
+        it.linger = secs(1) / 5;
+    });
+    let set = |builder: ClusterBuilder| {
+        builder.label("shop").expected_size(3).scheduler(Scheduler::CompleteSeeds).linger(secs(0))
+    };
+    let plain = node(&network).config(given.clone());
+    let overridden = ("shop", Some(3), Some(Scheduler::CompleteSeeds), secs(0));
+    for (builder, expected) in [
+        (plain.clone(), ("given", Some(5), Some(Scheduler::PartialSeeds), secs(1) / 5)),
+        (set(plain), overridden),
+        (set(node(&network)).config(given), overridden),
+    ] {
+        let it = builder.start().await?.config();
+        assert_eq!((&*it.label, it.expected_size, it.scheduler, it.linger), expected);
+    }
+    assert!(node(&network).expected_size(0).validate().is_err());
     Ok(())
 }
 

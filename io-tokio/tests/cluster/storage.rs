@@ -292,6 +292,7 @@ async fn a_check_refuses_only_a_directory_on_which_no_node_could_start() -> Resu
 
     assert!(own.check_data_dir()?.is_none());
     assert!(matches!(foreign.check_data_dir(), Err(JoinError::Start(StartError::OtherCluster(_)))));
+    assert!(own.clone().label("staging").check_data_dir().is_err());
     let adopting = config(|it| {
         it.label = "staging".into();
         it.adopt_data_from = Some("rumormill".into());

@@ -306,6 +306,8 @@ impl Endpoint {
     /// to the [lag allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to
     /// set a hard deadline.
     ///
+    /// After the flush, the node announces its departure, which can take 2 s beyond the timeout.
+    ///
     /// A node with the last complete replica of the map also stays while another one catches up.
     pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
