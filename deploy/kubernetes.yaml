@@ -67,6 +67,8 @@ spec:
             # The others recognise a pod by its name when it returns at another address.
             - --name=$(NAME)
             - --data-dir=/var/lib/rumormill
+            # If you never scale, add --expected-size with the number of replicas. It is left out because
+            # `kubectl scale` would not change it, and a smaller cluster could then confirm nothing with --all.
             - --key-file=/etc/rumormill/group.key
             - --http=[$(ADDRESS)]:8080
             - --http-token-file=/etc/rumormill/http-token

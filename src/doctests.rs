@@ -30,5 +30,6 @@ pages! {
     Stress: "docs/stress.md",
     Simulating: "docs/simulating.md",
     Checker: "docs/appendix/checker.md",
+    Protocols: "docs/appendix/protocols.md",
     Drivers: "docs/appendix/drivers.md",
 }
