@@ -122,21 +122,23 @@ fn the_application_of_the_quick_start_joins_the_command() -> Result {
     }
     let source = include_str!("../../examples/run.rs").replace("pub(crate) ", "");
     let (_title, source) = source.split_once('\n').ok_or("it has lines")?;
-    assert!(
-        source.lines().count() <= 20 && include_str!("../../docs/quick-start.md").contains(source)
-    );
+    let (program, _stop_signal) = source.split_once("\n///").ok_or("it has a helper")?;
+    assert!(program.lines().count() <= 20);
+    assert!(include_str!("../../docs/quick-start.md").contains(source));
 
     let [home] = homes("readme");
-    let mut seed = Agent::start(THIS_COMMAND.into(), &home, &["--name", "seed"]);
-    let mut application = example(&home, &seed.address.replace("127.0.0.1", "localhost"))?;
-    application.wait_for_stdout("2 of 2 members have it");
-    seed.node.wait_for_stdout("invalidate cache v42");
-    assert!(seed.call(&["members"], "").contains("role=web"));
-    seed.node.write_stdin(b"hello\n");
-    application.wait_for_stdout("(seed): b\"hello\"");
-    application.signal("INT");
-    assert_eq!(application.finish().code, Some(0));
-    assert!(seed.node.wait_for_stderr("left: ").contains("(web-1)"));
+    for signal in ["INT", "TERM"] {
+        let mut seed = Agent::start(THIS_COMMAND.into(), &home, &["--name", "seed"]);
+        let mut application = example(&home, &seed.address.replace("127.0.0.1", "localhost"))?;
+        application.wait_for_stdout("2 of 2 members have it");
+        seed.node.wait_for_stdout("invalidate cache v42");
+        assert!(seed.call(&["members"], "").contains("role=web"));
+        seed.node.write_stdin(b"hello\n");
+        application.wait_for_stdout("(seed): b\"hello\"");
+        application.signal(signal);
+        assert_eq!(application.finish().code, Some(0), "{signal}");
+        assert!(seed.node.wait_for_stderr("left: ").contains("(web-1)"));
+    }
     Ok(())
 }
 
