@@ -146,5 +146,6 @@ fn an_interrupted_check_dies_by_the_signal_after_its_output_is_complete() {
 fn a_bug_that_two_suites_catch_counts_once() {
     let checked = finish(&["check", "search-ring-4", "search-walk-3"]);
     assert_eq!(checked.out.matches("seeded bug `").count(), 4, "{checked:?}");
+    assert_eq!(checked.out.matches("` (wrongly assumes \"").count(), 4, "{checked:?}");
     assert!(checked.out.contains("; 3 of 3 seeded bugs caught"), "{checked:?}");
 }

@@ -111,6 +111,13 @@ fn both_names_of_a_setting_in_one_source_are_refused() {
 }
 
 #[test]
+fn a_linger_needs_its_unit_unless_it_is_zero() {
+    let refused = check(&[], &["--linger=100"]);
+    assert!(refused.error().contains("with its unit, such as 100ms, or 0"), "{refused:?}");
+    assert_eq!(check(&[], &["--linger=0", "--json"]).json()["linger"], "0s");
+}
+
+#[test]
 fn the_printed_file_has_the_current_names_and_json_also_the_earlier_ones() {
     let print = |form| check(&[("HOT", "4")], &["--gossip-interval=250ms", form]);
     let (printed, document) = (print("--print").out, print("--json").json());

@@ -137,7 +137,7 @@ fn say_bug(output: Output, bug: &BugReport, stories: bool) {
         None => "",
     };
     output.say(format_args!(
-        "  {} seeded bug `{}` (\"{}\") {} by: {}{replayed}",
+        "  {} seeded bug `{}` (wrongly assumes \"{}\") {} by: {}{replayed}",
         mark(bug.holds()),
         bug.bug,
         bug.thought,

@@ -48,7 +48,10 @@ readers! {
     duration(text) -> Duration { parse::duration(text) }
     interval(text) -> Duration { parse::interval(text) }
     duration_or_zero(text) -> Duration {
-        if ["0", "0s", "0ms"].contains(&text) { Ok(Duration::ZERO) } else { parse::duration(text) }
+        if ["0", "0s", "0ms"].contains(&text) {
+            return Ok(Duration::ZERO);
+        }
+        parse::duration(text).map_err(|_| "give a time with its unit, such as 100ms, or 0".into())
     }
     pacing(text) -> Duration {
         let time = duration_or_zero::flag(text).ok().filter(|it| *it <= Duration::from_secs(1));

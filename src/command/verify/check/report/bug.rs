@@ -24,7 +24,7 @@ fn item(report: &Report, bug: &BugReport, index: usize) -> Markup {
     html! {
         li id=(address) {
             p.claim.fails[!bug.holds()] {
-                (mark(bug.holds())) " " code.name { (bug.bug) } " "
+                (mark(bug.holds())) " " code.name { (bug.bug) } " wrongly assumes "
                 q { (bug.thought) }
             }
             (difference(bug))
