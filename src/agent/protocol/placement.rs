@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::freshness::Staleness;
 use super::status::Member;
-use crate::cluster::placement::{PlacementStatus, ServingStatus};
+use crate::cluster::placement::{self, PlacementStatus, ServingStatus};
 
 /// Asks who owns a key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -55,6 +55,9 @@ pub struct Placement {
 pub struct Share {
     pub weight: u8,
     pub shards: u32,
+    /// Whether the member takes no shards because it has failed repeatedly.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub damped: bool,
 }
 
 /// The JSON form of [`ServingStatus`].
@@ -74,9 +77,6 @@ pub struct Serving {
     /// A sentence that explains why the node currently may not start shards with empty state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<String>,
-    /// Whether the node announces the weight 0 because it has failed repeatedly.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub damped: bool,
 }
 
 impl Placement {
@@ -87,12 +87,16 @@ impl Placement {
         let shares = status.shares.iter();
         Self {
             shards: status.shards,
-            shares: shares
-                .map(|it| (it.member.name().into(), Share { weight: it.weight, shards: it.shards }))
-                .collect(),
+            shares: shares.map(|it| (it.member.name().into(), Share::new(it))).collect(),
             refused: status.refused.iter().map(|it| Member::new(it, None)).collect(),
             serving: status.serving.map(Serving::new),
         }
+    }
+}
+
+impl Share {
+    fn new(share: &placement::Share) -> Self {
+        Self { weight: share.weight, shards: share.shards, damped: share.is_damped }
     }
 }
 
@@ -111,7 +115,6 @@ impl Serving {
             received: status.received,
             received_bytes: status.bytes_received,
             obstacle: status.obstacle.map(|it| it.to_string()),
-            damped: status.is_damped,
         }
     }
 }

@@ -202,10 +202,13 @@ impl Placements {
     }
 
     /// The profile that a node with this `config` announces. It must have space for the undamped
-    /// tags, so that the end of damping cannot fail.
+    /// tags, so that the end of damping cannot fail. A damped tag can be one byte longer; if that byte
+    /// does not fit, the node announces a plain 0.
     pub(crate) fn profile(&self, config: &Config) -> Result<Profile, ConfigError> {
         self.with_tags(config, |it| it.options.tag).announced_profile()?;
-        self.with_tags(config, Server::announced_tag).announced_profile()
+        let unmarked = |it: &Server| Tag { is_damped: false, ..it.announced_tag() };
+        let marked = self.with_tags(config, Server::announced_tag).announced_profile();
+        marked.or_else(|_| self.with_tags(config, unmarked).announced_profile())
     }
 
     /// Returns `config` with the tags of the served placements added. They override the
@@ -363,7 +366,8 @@ impl Placements {
             let table = Arc::clone(participants.table(1));
             let share = |(member, shards): (&Member, _)| {
                 let (member, weight) = participants.members[&member.id()].clone();
-                Share { member, weight, shards }
+                let is_damped = participants.damped.contains(&member.id());
+                Share { member, weight, shards, is_damped }
             };
             PlacementStatus {
                 name: name.into(),

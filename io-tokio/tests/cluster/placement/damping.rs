@@ -6,6 +6,12 @@ fn weights(node: &Cluster) -> Vec<u8> {
     node.placements().remove(0).shares.iter().map(|it| it.weight).collect()
 }
 
+/// The names of the members that this node lists as damped.
+fn damped(node: &Cluster) -> Vec<String> {
+    let shares = node.placements().remove(0).shares;
+    shares.iter().filter(|it| it.is_damped).map(|it| it.member.name().into()).collect()
+}
+
 fn created(nodes: &[Cluster]) -> u64 {
     nodes.iter().map(|it| status(it).created).sum()
 }
@@ -37,10 +43,8 @@ async fn check_restarts(flap: impl AsyncFn(&MemoryNetwork, &[Cluster; 6]) -> Res
     }
     let restarts = created(&nodes) - u64::from(SHARDS);
     assert!((share..=5 * share).contains(&restarts), "{restarts} restarts of {share} shards");
-    assert_eq!(
-        nodes.each_ref().map(|it| status(it).is_damped),
-        [0, 0, 0, 0, 0, 1].map(|it| it == 1)
-    );
+    sleep(secs(10)).await;
+    assert_eq!(damped(&nodes[0]), ["n5"]);
     Ok(())
 }
 
@@ -94,7 +98,7 @@ async fn damping_begins_with_the_second_failure_and_ends_with_the_latest_weight(
         assert_eq!(problem(&mut events).await, Problem::DampingEnded);
         sleep(secs(5)).await;
         assert_eq!(weights(&nodes[0]), [1, 1, 1, weight]);
-        assert!(!status(&nodes[3]).is_damped);
+        assert!(damped(&nodes[0]).is_empty());
     }
     Ok(())
 }
@@ -116,10 +120,25 @@ async fn a_damped_member_serves_when_too_few_others_do() -> Result {
     let nodes = servers(&network, options()).await?;
     fail_last(&network, &nodes).await?;
     fail_last(&network, &nodes).await?;
-    assert!(status(&nodes[3]).is_damped);
+    assert_eq!(damped(&nodes[0]), ["n3"]);
     nodes[..3].iter().try_for_each(|it| logs(it).set_weight(0))?;
     sleep(secs(5)).await;
     assert_eq!(status(&nodes[3]).held, SHARDS);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damped_member_takes_over_the_states_when_all_others_leave_at_once() -> Result {
+    let network = MemoryNetwork::new(6);
+    network.set_latency(millis(20), millis(5));
+    let nodes = servers(&network, options()).await?;
+    fail_last(&network, &nodes).await?;
+    fail_last(&network, &nodes).await?;
+    let [a, b, c, last] = &nodes;
+    assert_eq!(damped(a), ["n3"]);
+    let before = status(last).created;
+    tokio::try_join!(a.leave(), b.leave(), c.leave())?;
+    assert_eq!((status(last).held, status(last).created), (SHARDS, before));
     Ok(())
 }
 
@@ -139,7 +158,8 @@ async fn repeated_faults_of_the_whole_network_leave_a_placement_its_owners() -> 
         network.heal();
         for _ in 0..500 {
             sleep(millis(20)).await;
-            was_any_damped |= nodes.iter().any(|it| status(it).is_damped);
+            was_any_damped |= nodes.iter().any(|it| !damped(it).is_empty());
+            nodes.iter().for_each(|it| assert!(matches!(logs(it).owner("k"), Ok(Some(_)))));
         }
         for _ in 0..20 {
             let takers = weights(&nodes[0]).into_iter().filter(|it| *it > 0);

@@ -14,6 +14,7 @@ pub(super) fn lines(name: &str, placement: &Placement) -> Vec<String> {
     // Draining members come first, and then the members with the most shards.
     shares.sort_by_key(|(_, it)| (it.weight > 0, Reverse(it.shards)));
     let shares = Vec::from_iter(shares.iter().map(|(member, it)| match it.weight {
+        0 if it.damped => format!("{member} is damped after repeated failures"),
         0 => format!("{member} drains"),
         _ => format!("{member} owns {}", count(it.shards)),
     }));
@@ -48,7 +49,5 @@ fn serving(it: &Serving) -> impl Iterator<Item = String> {
     let obstacle = it.obstacle.iter().map(|it| format!("  starts no empty shard: {it}"));
     let large = Vec::from_iter(it.oversized.iter().map(|it| format!("shard {it}")));
     let large = (!large.is_empty()).then(|| format!("  too large to move: {}", some_of(&large)));
-    let damped =
-        it.damped.then(|| "  damped: takes no shards for now, after repeated failures".into());
-    lines.into_iter().chain(obstacle).chain(large).chain(damped)
+    lines.into_iter().chain(obstacle).chain(large)
 }

@@ -94,7 +94,7 @@ impl Damping {
         true
     }
 
-    /// Records how many of the `live` participants are other members with a weight above 0.
+    /// Records how many of the `live` participants are other members that announce a weight above 0.
     pub(super) fn on_takers(&mut self, takers: usize, live: usize) {
         self.is_needed |= 2 * takers < live;
     }

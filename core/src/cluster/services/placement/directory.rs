@@ -3,9 +3,13 @@
 //!
 //! A tag gives the member's *weight*, which determines its share of the shards, and the *layout*:
 //! the number of shards and the options on which all participants must agree.
+//!
+//! A [damped](super::damping) member announces its own weight again when it is needed, but that takes
+//! a round trip. So if no participant has a weight, each damped member counts with the weight 1 at once.
+//! The shards then always have owners, and a member that leaves knows that its shards will be taken.
 
-use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -32,6 +36,7 @@ pub(super) struct Participants {
     /// The participants with their weights. If several have the same name, as after a restart, only
     /// the newest keeps its weight; the others get weight 0.
     pub(super) members: BTreeMap<SocketPeer, (Member, u8)>,
+    pub(super) damped: BTreeSet<SocketPeer>,
     pub(super) refused: Vec<Refusal>,
     /// Cached tables, by the number of owners per shard.
     tables: BTreeMap<usize, Arc<Table>>,
@@ -89,6 +94,7 @@ impl Participants {
 
         let layout = prevailing(me, &tagged);
         let mut members = BTreeMap::new();
+        let mut damped = BTreeSet::new();
         let mut refused = Vec::new();
         let mut previous = "";
         for (member, tag) in tagged {
@@ -98,14 +104,20 @@ impl Participants {
             }
             // A member that has no name, or was replaced by a newer member of the same name, may
             // still hold shards. It stays a participant with weight 0, so that it hands them over.
-            if let Some(Tag { weight, .. }) = tag {
+            if let Some(Tag { weight, is_damped, .. }) = tag {
                 let is_first_with_name = member.name() != previous;
                 previous = member.name();
                 let weight = if is_first_with_name { weight } else { 0 };
                 members.insert(member.id(), (member.clone(), weight));
+                damped.extend((is_damped && is_first_with_name).then(|| member.id()));
             }
         }
-        Self { layout, members, refused, tables: BTreeMap::new() }
+        if members.values().all(|(_, weight)| *weight == 0) {
+            for (id, (_, weight)) in &mut members {
+                *weight = u8::from(damped.contains(id));
+            }
+        }
+        Self { layout, members, damped, refused, tables: BTreeMap::new() }
     }
 
     /// The table with `owners` owners per shard. The caller must have validated that number.
@@ -162,5 +174,5 @@ fn prevailing(me: SocketPeer, tagged: &[(&Member, Option<Tag>)]) -> Layout {
 
 pub(super) fn refusal(member: &Member, placement: &str, layout: Layout) -> Refusal {
     let tag = member.tag(&Tag::key(placement)).unwrap_or_default().into();
-    Refusal { member: member.clone(), tag, expected: Tag { weight: 1, layout }.text() }
+    Refusal { member: member.clone(), tag, expected: Tag::new(1, layout).text() }
 }

@@ -2,15 +2,19 @@
 //!
 //! The member announces them in the tag `placement.NAME=WEIGHT[/SHARDS[/serve][/wait]]`. `serve`
 //! means that the member runs shards with state, and `wait` stands for
-//! [`Options::wait_for_failed`].
+//! [`Options::wait_for_failed`]. A [damped](super::damping) member writes its weight as `00`, which
+//! releases before 0.1.7 read as 0.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 
 use super::table::check_shards;
 
 /// The beginning of the tag's key.
 pub(super) const PREFIX: &str = "placement.";
+
+/// The weight in the tag of a damped member.
+const DAMPED: &str = "00";
 
 /// How a node serves a placement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,6 +27,8 @@ pub struct Options {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Tag {
     pub(super) weight: u8,
+    /// Whether the weight is 0 only because of damping, so that the member would take shards in need.
+    pub(super) is_damped: bool,
     pub(super) layout: Layout,
 }
 
@@ -72,7 +78,7 @@ impl Options {
 impl Default for Options {
     fn default() -> Self {
         let layout = Layout { is_served: true, ..Layout::default() };
-        Self { tag: Tag { weight: 1, layout }, min_members: None }
+        Self { tag: Tag::new(1, layout), min_members: None }
     }
 }
 
@@ -83,25 +89,37 @@ impl Default for Layout {
 }
 
 impl Tag {
+    pub(super) fn new(weight: u8, layout: Layout) -> Self {
+        Self { weight, is_damped: false, layout }
+    }
+
+    /// The tag that a damped member announces instead. A member that drains keeps its tag.
+    pub(super) fn damped(self) -> Self {
+        Self { weight: 0, is_damped: self.weight > 0, ..self }
+    }
+
     pub(super) fn key(placement: &str) -> String {
         format!("{PREFIX}{placement}")
     }
 
     pub(super) fn read(text: &str) -> Option<Self> {
         let mut fields = text.split('/').peekable();
-        let weight = fields.next()?.parse().ok()?;
+        let weight = fields.next()?;
         let shards = fields.next().map_or(Ok(Layout::default().shards), str::parse).ok()?;
         check_shards(shards).ok()?;
         let [is_served, waits_for_failed] =
             ["serve", "wait"].map(|it| fields.next_if_eq(&it).is_some());
         let layout = Layout { shards, is_served, waits_for_failed };
-        fields.next().is_none().then_some(Self { weight, layout })
+        let is_damped = is_served && weight == DAMPED;
+        let weight = weight.parse().ok()?;
+        fields.next().is_none().then_some(Self { weight, is_damped, layout })
     }
 
     pub(super) fn text(self) -> String {
         let serve = if self.layout.is_served { "/serve" } else { "" };
         let wait = if self.layout.waits_for_failed { "/wait" } else { "" };
-        format!("{}/{}{serve}{wait}", self.weight, self.layout.shards)
+        let weight = if self.is_damped { DAMPED.into() } else { self.weight.to_string() };
+        format!("{weight}/{}{serve}{wait}", self.layout.shards)
     }
 }
 
@@ -113,7 +131,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_tag_reads_back(text in "(0|1|255)/(1|64|65536)(/serve)?(/wait)?") {
+        fn a_tag_reads_back(text in "(0|1|255)/(1|64|65536)(/serve)?(/wait)?|00/64/serve") {
             prop_assert_eq!(Tag::read(&text).map(Tag::text), Some(text));
         }
 

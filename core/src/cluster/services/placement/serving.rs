@@ -73,6 +73,8 @@ pub(super) struct Server {
     silence: Silence,
     reminders: Reminders,
     damping: Damping,
+    /// Whether the node announces that it is damped.
+    is_damped: bool,
     drained_at: Duration,
     pub(super) departure: Departure,
     is_last_holder: bool,
@@ -88,8 +90,8 @@ pub(super) struct Server {
     paused: Vec<Shard>,
     /// The members that have offered shards to this node.
     holders: BTreeMap<Shard, SocketPeer>,
-    /// The transfer counters, the current `Obstacle`, and whether the node is damped. The `status`
-    /// method computes the other fields.
+    /// The transfer counters and the current `Obstacle`. The `status` method computes the other
+    /// fields.
     status: ServingStatus,
 }
 
@@ -108,6 +110,7 @@ impl Server {
             silence: Silence::default(),
             reminders: Reminders::default(),
             damping: Damping::new(view.config.probe_interval()),
+            is_damped: false,
             drained_at: Duration::ZERO,
             departure: Departure::default(),
             is_last_holder: false,
@@ -144,7 +147,7 @@ impl Server {
 
     /// The tag that this node announces. Damping leaves the application's weight in `options`.
     pub(super) fn announced_tag(&self) -> Tag {
-        if self.status.is_damped { self.options.weight(0).tag } else { self.options.tag }
+        if self.is_damped { self.options.tag.damped() } else { self.options.tag }
     }
 
     pub(super) fn observe_outage(&mut self, cx: &Cx<'_>) {
@@ -158,10 +161,10 @@ impl Server {
     /// Begins or ends the damping if that is due, and returns whether it was.
     pub(super) fn apply_damping(&mut self, cx: &mut Cx<'_>) -> bool {
         let hold = self.damping.hold();
-        if self.is_stale || self.status.is_damped == hold.is_some() {
+        if self.is_stale || self.is_damped == hold.is_some() {
             return false;
         }
-        self.status.is_damped = hold.is_some();
+        self.is_damped = hold.is_some();
         warn(cx, self.name.as_str(), hold.map_or(Problem::DampingEnded, Problem::Damped));
         true
     }
@@ -210,7 +213,8 @@ impl Server {
         let me = cx.view.id();
         let takers = participants.live().filter(|(_, weight)| *weight > 0);
         self.has_taker = takers.clone().next().is_some();
-        let other_takers = takers.filter(|(member, _)| member.id() != me).count();
+        let ids = takers.map(|(member, _)| member.id());
+        let other_takers = ids.filter(|id| *id != me && !participants.damped.contains(id)).count();
         self.damping.on_takers(other_takers, participants.live().count());
         // A leaving node refuses calls if no other member can take its shards. The calls would
         // delay its departure, and would only change states that are about to be lost.
@@ -462,7 +466,7 @@ impl Server {
         let held = self.machine.held();
         let sending = self.machine.sending().count();
         // A node that is only damped will take shards again.
-        let is_only_damped = self.announced_tag() != self.options.tag;
+        let is_only_damped = self.announced_tag().is_damped;
         Err(match () {
             () if self.machine.is_drained() && !is_only_damped => return Ok(()),
             () if held.is_empty() || sending > 0 => PlacementError::Draining(held.len() + sending),

@@ -36,6 +36,9 @@ pub struct Share {
     pub weight: u8,
     /// The number of shards that the participant owns.
     pub shards: u32,
+    /// Whether the participant has [failed repeatedly](super::Problem::Damped), and therefore owns
+    /// shards only if no other participant does.
+    pub is_damped: bool,
 }
 
 /// The shards of this node, and its transfers since it began to serve.
@@ -55,9 +58,6 @@ pub struct ServingStatus {
     pub oversized: Vec<Shard>,
     /// What prevents the node from starting empty shards, if anything.
     pub obstacle: Option<Obstacle>,
-    /// Whether the node announces the weight 0 because it has
-    /// [failed repeatedly](super::Problem::Damped).
-    pub is_damped: bool,
     /// Shards that the node has started empty, because they were new or lost.
     pub created: u64,
     /// Shards that the node has started with another member's state.
