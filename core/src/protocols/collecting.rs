@@ -15,6 +15,8 @@
 //!   forward it along the route; deliver the updates; stop keeping those of this node
 //! function Release()            ▷ On request, on leaving, or if the oldest kept update is overdue
 //!   hold the kept updates; PassOn()
+//! function Expedite()           ▷ Before a message that must not overtake the kept updates
+//!   as Release(), but send the batch to each member directly
 //! ```
 //!
 //! **The collector is only a shortcut.** Every node collects for whoever asks it, so senders need not agree
@@ -120,6 +122,8 @@ pub enum Request<P: Peer> {
     Release(Vec<Bytes>),
     /// Sends the kept and the held updates at once. The node holds no update from now on.
     Leave,
+    /// Sends the kept and the held updates at once, and without relays.
+    Expedite,
 }
 
 /// The notices.
@@ -180,19 +184,39 @@ impl<P: Peer> Collecting<P> {
     }
 
     fn release(&mut self, context: &mut Cx<'_, P>, new: Vec<Bytes>) {
-        self.held.extend(self.kept.iter().map(|it| it.update.clone()));
+        self.hold_kept();
         self.held.extend(new);
         self.pass_on(context);
     }
 
+    fn expedite(&mut self, context: &mut Cx<'_, P>) {
+        self.hold_kept();
+        let Some(updates) = self.take_batch(context) else { return };
+        for member in self.route.iter() {
+            if context.neighborhood().contains(member) {
+                let batch = Message::Batch { updates: updates.clone(), route: Route::default() };
+                context.send(batch, &[*member]);
+            }
+        }
+        self.on_batch(context, updates, Route::default());
+    }
+
+    fn hold_kept(&mut self) {
+        self.held.extend(self.kept.iter().map(|it| it.update.clone()));
+    }
+
     fn pass_on(&mut self, context: &mut Cx<'_, P>) {
+        if let Some(updates) = self.take_batch(context) {
+            self.on_batch(context, updates, self.route.clone());
+        }
+    }
+
+    /// Takes the held updates, if there are any.
+    fn take_batch(&mut self, context: &mut Cx<'_, P>) -> Option<Vec<Bytes>> {
         for linger in mem::take(&mut self.lingers) {
             context.cancel_timer(Timer::Linger(linger));
         }
-        let updates = mem::take(&mut self.held);
-        if !updates.is_empty() {
-            self.on_batch(context, updates, self.route.clone());
-        }
+        Some(mem::take(&mut self.held)).filter(|updates| !updates.is_empty())
     }
 
     fn on_batch(&mut self, context: &mut Cx<'_, P>, updates: Vec<Bytes>, mut route: Route<P>) {
@@ -241,6 +265,7 @@ impl<P: Peer> Protocol<P> for Collecting<P> {
             Request::Route(route) => self.route = route,
             Request::HandOver(handover) => self.hand_over(context, handover),
             Request::Release(new) => self.release(context, new),
+            Request::Expedite => self.expedite(context),
             Request::Leave => {
                 self.is_leaving = true;
                 self.release(context, Vec::new());

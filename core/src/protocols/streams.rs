@@ -236,6 +236,11 @@ impl<P: Peer> Streams<P> {
         self.streams.find(origin).map(|slot| &self.streams[slot])
     }
 
+    /// Whether messages of this node wait for the next tick to become a segment.
+    pub(crate) fn has_draft(&self) -> bool {
+        !self.draft.is_empty()
+    }
+
     fn free(&self) -> u64 {
         self.streams.usage().free(&self.settings)
     }

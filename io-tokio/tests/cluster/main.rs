@@ -14,6 +14,7 @@ mod isolation;
 mod joining;
 mod keys;
 mod leaving;
+mod lingering;
 mod map;
 mod members;
 mod names;

@@ -1,14 +1,33 @@
 //! Connects the [collecting service](crate::cluster::services::collecting) to the map and to the broadcast
 //! protocol.
 
+use core::time::Duration;
+
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::Message;
 use crate::cluster::services::collecting::Update;
 use crate::protocols::streams;
-use crate::stacks::delivery;
+use crate::stacks::{delivery, standard};
+use crate::{Event, SocketPeer};
+
+/// The timer that turns this node's batched broadcasts into a segment.
+const TICK: standard::Timer<SocketPeer> =
+    standard::Timer::Delivery(delivery::Timer::Streams(streams::Timer::Tick));
 
 impl Endpoint {
+    /// Sends all updates that linger, so that a confirmed write or publication does not overtake them.
+    /// Broadcasts that are still being batched would begin to linger at the next tick, so that tick comes now.
+    pub(super) fn expedite_updates(&mut self, now: Duration) {
+        self.view.advance(now);
+        if self.services.broadcast.lingering.is_collected() && self.view.streams().has_draft() {
+            self.step_machine(Event::Timer(TICK));
+            self.drain();
+            self.continue_collecting();
+        }
+        let (services, cx) = &mut self.parts();
+        services.collecting.expedite(cx);
+    }
+
     /// Hands this node's new broadcasts over, and passes the updates that have arrived to their services.
     #[inline]
     pub(super) fn continue_collecting(&mut self) {

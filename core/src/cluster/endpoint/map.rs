@@ -40,11 +40,9 @@ impl Endpoint {
         write: &Write,
         requirement: &Requirement,
     ) -> Result<WriteId, WriteError> {
-        let (services, cx) = &mut self.at(now);
-        let id = services.map.write_confirmed(cx, write, requirement)?;
-        // The confirmation also covers the earlier writes.
-        services.collecting.release(cx, &[]);
-        Ok(id)
+        self.expedite_updates(now);
+        let (services, cx) = &mut self.parts();
+        services.map.write_confirmed(cx, write, requirement)
     }
 
     /// The value of a key in the local replica.

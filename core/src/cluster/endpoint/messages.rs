@@ -58,6 +58,8 @@ impl Endpoint {
     ) -> Result<Progress<SocketPeer>, SendError> {
         let payload = payload.into();
         let (services, cx) = &mut self.at(now);
+        // Broadcasts that are still being batched precede this message in its stream.
+        services.collecting.expedite(cx);
         let request = services.broadcast.begin_send(cx, payload.clone(), requirement)?;
         self.request(request);
         let (services, cx) = &mut self.parts();
@@ -338,7 +340,8 @@ impl Endpoint {
         requirement: &Requirement,
         overflow: Overflow,
     ) -> Result<PublicationId, ServiceError> {
-        let (services, cx) = &mut self.at(now);
+        self.expedite_updates(now);
+        let (services, cx) = &mut self.parts();
         services.topics.publish_confirmed(cx, topic, payload.into(), requirement, overflow)
     }
 }

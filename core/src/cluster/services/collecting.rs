@@ -24,6 +24,7 @@ mod trips;
 mod update;
 
 use alloc::collections::VecDeque;
+use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -57,6 +58,8 @@ pub(crate) struct CollectingService {
     relays: Relays,
     /// The delivered updates that their services have not taken yet.
     delivered: VecDeque<Bytes>,
+    /// Whether this node has handed an update over since it last expedited its updates.
+    has_handed_over: bool,
 }
 
 impl CollectingService {
@@ -69,6 +72,7 @@ impl CollectingService {
             complaints: Complaints::default(),
             relays: Relays::new(seed),
             delivered: VecDeque::new(),
+            has_handed_over: false,
         }
     }
 
@@ -92,13 +96,20 @@ impl CollectingService {
         self.trips.begin(cx, collector, &update);
         let timeout = ticks(self.trips.timeout(cx.view));
         cx.metrics.mechanisms.lingering_updates += 1;
+        self.has_handed_over = true;
         self.request(cx, Request::HandOver(Handover { update, collector, timeout }));
     }
 
     /// Sends this node's lingering updates at once, followed by these new ones.
-    pub(crate) fn release(&mut self, cx: &mut Cx<'_>, new: &[Update]) {
-        if !cx.view.config.linger.is_zero() {
-            self.request(cx, Request::Release(new.iter().map(Update::encoded).collect()));
+    pub(super) fn release(&mut self, cx: &mut Cx<'_>, new: &[Update]) {
+        self.request(cx, Request::Release(new.iter().map(Update::encoded).collect()));
+    }
+
+    /// Sends this node's lingering updates ahead of a confirmed call. They take no relays, since the
+    /// call may reach a member directly.
+    pub(crate) fn expedite(&mut self, cx: &mut Cx<'_>) {
+        if mem::take(&mut self.has_handed_over) {
+            self.request(cx, Request::Expedite);
         }
     }
 

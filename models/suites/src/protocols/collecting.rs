@@ -31,6 +31,7 @@ const TOGETHER: &str = "the updates of two senders travel in one batch";
 const ONCE: &str = "while its collector works, no update arrives twice";
 const SURVIVES: &str = "an update reaches all members in time, even if its collector fails";
 const RELEASED: &str = "a release or a departure sends at once what lingers";
+const EXPEDITED: &str = "an expedited update reaches all members at once, and needs no relay";
 
 const COLLECTOR: u8 = 2;
 
@@ -44,6 +45,8 @@ pub(super) fn suites() -> Vec<Suite> {
     let slow_about = "collecting: an update may return after its sender's timeout";
     let released_about =
         "collecting: a sender releases its update, and the collector leaves, at any time";
+    let expedited_about =
+        "collecting: a sender expedites its update, and its only relay crashes, at any time";
     vec![
         Suite::new("collecting-3", shared_about, shared::<Machine>).with_bugs(
             shared::<Seeded>,
@@ -73,6 +76,8 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("holds_while_leaving", RELEASED),
             ],
         ),
+        Suite::new("collecting-expedited-3", expedited_about, expedited::<Machine>)
+            .with_bugs(expedited::<Seeded>, &[("expedites_through_relays", EXPEDITED)]),
     ]
 }
 
@@ -128,6 +133,17 @@ fn released<X: Protocol<ModelPeer>>() -> World<X> {
         (ModelPeer(COLLECTOR), Input::Now(Request::Leave)),
     ];
     Case { setting, properties: vec![in_time(RELEASED)] }
+}
+
+/// Batches travel down a chain, in which node 1 relays for node 0.
+fn expedited<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut setting = setting([3; 3], 1, 0);
+    setting.requests = vec![
+        hand_over(0, "a", COLLECTOR, Timing { timeout: 4, deadline: 5 }),
+        (ModelPeer(0), Input::Now(Request::Expedite)),
+        (ModelPeer(1), Input::Crash),
+    ];
+    Case { setting, properties: vec![in_time(EXPEDITED)] }
 }
 
 /// Three nodes with these lingers. A message takes up to `delay` ticks.

@@ -7,7 +7,7 @@
 //! for the new segments of this node
 //!   if they exceed the quota, or the node cannot linger then restore the tree
 //!   else if they need no confirmation then hand them over
-//!   else if the stream is collected then release them, with all that lingers
+//!   else if the stream is collected then release them
 //! for a poll of most members, while the stream is collected
 //!   hand it over, and send no poll to the participants for a gossip interval
 //! ```
@@ -50,7 +50,7 @@ pub(crate) struct Lingering {
 }
 
 impl Lingering {
-    pub(super) fn is_collected(&self) -> bool {
+    pub(crate) fn is_collected(&self) -> bool {
         self.is_collected
     }
 

@@ -72,6 +72,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "",
     },
     Bug {
+        name: "expedites_through_relays",
+        thought: "a batch that is sent first arrives first",
+        file: COLLECTING,
+        right: "Request::Expedite => self.expedite(context)",
+        wrong: "Request::Expedite => self.release(context, Vec::new())",
+    },
+    Bug {
         name: "leaves_with_held_updates",
         thought: "the senders repeat what a collector takes with it",
         file: COLLECTING,
