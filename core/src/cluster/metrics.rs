@@ -60,7 +60,7 @@ pub struct Metrics {
     pub published: u64,
     /// Messages that the node's subscriptions have yielded.
     pub topic_messages: u64,
-    /// Messages that the node's subscriptions have reported as missed.
+    /// Messages that the node's subscriptions have reported as missed. A gap of unknown size counts as one.
     pub topic_messages_missed: u64,
     /// Bytes of other nodes' publications that this node has forwarded.
     pub topic_bytes_relayed: u64,

@@ -26,6 +26,9 @@
 //! 15:   q is stalled after `patience` periods without an ACK, and its log drops the payloads
 //! 16: function Ack(q, version, received)
 //! 17:   drop the log below `received`
+//! 18: function Table(q, version, table)
+//! 19:   if it is q's first table, and this node has published then log a gap of unknown size, and send LOST
+//! 20:     ▷ q reports this gap to its subscriptions that are older than the link
 //! ```
 //!
 //! - **The transport retransmits** and preserves order, but may give up. This layer detects the
@@ -149,7 +152,7 @@ pub struct Topics<P: Peer> {
     remote: Index<(P, SubscriptionId)>,
     role: Role<P>,
     /// The number of messages published so far. If a batch is divided among several groups of
-    /// subscribers, a message counts once per group that gets it.
+    /// subscribers, a message counts once per group that gets it. Each [`Gap::UNMATCHED`] counts, too.
     ///
     /// A new link starts its sequence numbers at this value. If a forgotten member returns, the
     /// jump in the numbers tells it that it may have missed messages.
@@ -277,7 +280,9 @@ impl<P: Peer> Topics<P> {
         // outdated version only shows that an acknowledgement has overtaken this request.
         let is_overtaken = 0 < known && known < link.confirmed;
         if !is_overtaken {
-            link.was_forgotten |= known < link.confirmed;
+            if known < link.confirmed {
+                link.predating = self.version;
+            }
             link.confirmed = known.min(self.version);
         }
         let table = !link.is_current();
@@ -290,7 +295,8 @@ impl<P: Peer> Topics<P> {
 
     fn on_up(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         let former = || self.former.iter().rfind(|it| it.0 == peer).map(|(_, received)| *received);
-        let link = self.links.entry(peer).or_insert_with(|| Link::new(self.published, former()));
+        let new = || Link::new(self.published, former().unwrap_or(0), self.version);
+        let link = self.links.entry(peer).or_insert_with(new);
         if mem::replace(&mut link.is_up, true) {
             return;
         }
@@ -425,6 +431,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             }
             Request::Widen(peer, bytes) => {
                 self.links.entry(peer).and_modify(|link| link.outbox.extension = bytes);
+            }
+            Request::MetOnJoining(peer) => {
+                self.links.entry(peer).and_modify(|link| link.predating = 0);
             }
             Request::Forget(peer) => {
                 self.skip_backlog(context, peer);

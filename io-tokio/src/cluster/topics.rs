@@ -62,8 +62,8 @@ impl Cluster {
     /// timeout](super::Config::stall_timeout).
     ///
     /// **Every message published after this call returns is yielded, or reported as missed.** The
-    /// exception is messages from members that [do not know](Subscription::unaware) the
-    /// subscription yet.
+    /// exception is messages from the members that were [unaware](Subscription::unaware) of the
+    /// subscription at that time, until they learn of it.
     ///
     /// Publishers of matching topics wait while 1 MiB is unread. If other subscribers keep up, a publisher first lets
     /// this subscriber fall behind by the [lag allowance](super::Config::lag_allowance).

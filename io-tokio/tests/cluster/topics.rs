@@ -2,6 +2,7 @@
 
 mod allowance;
 mod lagging;
+mod strangers;
 mod streams;
 
 use std::ops::Range;

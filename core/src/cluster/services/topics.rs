@@ -79,6 +79,8 @@ pub(crate) struct TopicsService {
     /// Whether the protocol has begun to track the member list. Tracking begins when topics are
     /// first used.
     is_started: bool,
+    /// Whether subscriptions can have begun. This stays set if a lone founder later joins a cluster.
+    has_joined: bool,
     readable: BTreeSet<SubscriptionId>,
     batches: Batches,
     /// The *ticket* of the next publication: the number by which acknowledgements refer to it.
@@ -105,6 +107,7 @@ impl TopicsService {
         Self {
             protocol,
             is_started,
+            has_joined: false,
             readable,
             batches: Batches::new(config.pacing_interval),
             published,
@@ -138,6 +141,10 @@ impl TopicsService {
             let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
             self.protocol.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
             self.drain(cx);
+            self.has_joined |= !cx.lifecycle.is_unjoined();
+            if is_up && !self.has_joined {
+                self.request(cx, Request::MetOnJoining(id));
+            }
             let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
             if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
                 self.request(cx, Request::Relays(id, cx.view.zone_of(id)));

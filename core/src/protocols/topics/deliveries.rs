@@ -24,11 +24,12 @@ impl<P> Deliveries<P> {
         }
     }
 
-    /// How many messages this entry delivers, and how many it reports as missed.
+    /// How many messages this entry delivers, and how many it reports as missed. A gap of unknown
+    /// size counts as one message.
     pub(crate) fn counts(&self) -> (u64, u64) {
         match self.all {
             Delivery::Message { .. } => (self.count, 0),
-            Delivery::Missed { count, .. } => (0, count),
+            Delivery::Missed { count, .. } => (0, count.max(1)),
         }
     }
 

@@ -29,10 +29,10 @@ pub(super) struct Link {
     pub(super) is_stalled: bool,
     /// The version of this node's table that the member has acknowledged.
     pub(super) confirmed: u64,
-    /// Whether this node may have missed publications because a link was dropped. This happens if
-    /// the member learns of one of our subscriptions, and one of the two nodes later forgets the
-    /// other.
-    pub(super) was_forgotten: bool,
+    /// The subscriptions up to this version of the node's table are older than the link, so the
+    /// member may have published without knowing them. Either the two nodes have met late, or one
+    /// has forgotten the other.
+    pub(super) predating: u64,
 
     /// This node's copy of the member's subscription table.
     pub(super) table: BTreeMap<SubscriptionId, Pattern>,
@@ -69,12 +69,10 @@ impl Link {
     ///
     /// If this node remembers an earlier link to the member, `received` is the next incoming number
     /// of that link. Continuing from there prevents a resent publication from being delivered
-    /// twice.
-    pub(super) fn new(first: u64, received: Option<u64>) -> Self {
-        let was_forgotten = received.is_some();
-        let received = received.unwrap_or(0);
+    /// twice. `version` is the version of this node's table.
+    pub(super) fn new(first: u64, received: u64, version: u64) -> Self {
         Self {
-            was_forgotten,
+            predating: version,
             received,
             intact: received,
             outbox: Outbox::at(first),

@@ -127,6 +127,13 @@ pub struct Gap {
     pub(super) count: u64,
 }
 
+impl Gap {
+    /// Stands for all that a node has published before it got a member's first table. The gap takes
+    /// one sequence number, so that it is repeated until the member acknowledges it. Releases up to
+    /// 0.1.6 report it to no subscription, since none has existed at version 0.
+    pub(super) const UNMATCHED: Self = Self { version: 0, topic: None, count: 1 };
+}
+
 /// The first tag that is not a single publication. Tags 0 to 3 encode a publication's flags
 /// `is_first` and `asks`.
 pub(crate) const LOST: u8 = 4;

@@ -13,7 +13,8 @@ use crate::protocols::topics::backlog::Accepted;
 use crate::protocols::topics::lagging::report_skipped;
 use crate::protocols::topics::link::Link;
 use crate::protocols::topics::{
-    Batch, MAX_SUBSCRIPTIONS, Message, Notice, Overflow, Publication, Role, SubscriptionId, Topics,
+    Batch, Gap, MAX_SUBSCRIPTIONS, Message, Notice, Overflow, Publication, Role, SubscriptionId,
+    Topics,
 };
 use crate::subject::{Pattern, Subject};
 use crate::{Context, Peer};
@@ -318,6 +319,7 @@ impl<P: Peer> Topics<P> {
         context.send(link.ack(self.version), &[from]);
     }
 
+    /// Replaces the copy of a member's table (lines 18 and 19).
     pub(super) fn on_table(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -328,6 +330,11 @@ impl<P: Peer> Topics<P> {
         let link = self.links.get_mut(&from).expect("the sender is a member");
         link.note_version(version);
         if version > link.known {
+            if link.known == 0 && self.published > 0 {
+                link.outbox.log_gap(Gap::UNMATCHED);
+                self.published += Gap::UNMATCHED.count;
+                context.send(link.outbox.lost(), &[from]);
+            }
             link.known = version;
             let old = mem::replace(&mut link.table, entries.into_iter().collect());
             old.iter().for_each(|(id, pattern)| self.remote.remove(pattern, &(from, *id)));

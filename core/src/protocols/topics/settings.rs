@@ -178,6 +178,10 @@ pub enum Request<P> {
     /// Extends the send window for a member by this many bytes, in place of any earlier extension.
     #[doc(hidden)]
     Widen(P, u64),
+    /// Records that this node has met a member while it was joining, and so before any of its
+    /// subscriptions began.
+    #[doc(hidden)]
+    MetOnJoining(P),
 }
 
 /// What the application learns.
@@ -244,11 +248,13 @@ pub enum Delivery<P> {
         /// The topic of the missed messages. If it is `None`, the messages may have been for
         /// another subscription.
         ///
-        /// The topic is unknown in three cases:
+        /// The topic is unknown in four cases:
         ///
         /// - Messages of more than 1,024 topics were missed at once.
         /// - The messages exceeded a memory limit.
         /// - Either node had dropped the other from its member list.
+        /// - The publisher had published before it learned of the subscription, which is older than
+        ///   the first contact of the two nodes. The subscription may then have missed nothing.
         topic: Option<Subject>,
         /// The number of missed messages, or 0 if it is unknown.
         count: u64,

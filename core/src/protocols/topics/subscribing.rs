@@ -181,16 +181,26 @@ impl<P: Peer> Topics<P> {
         self.skip_to(context, from, first);
         self.accept_early(context, from);
         let mut number = first;
-        for Gap { version, topic, count } in gaps {
+        for gap in gaps {
             let link = self.links.get_mut(&from).expect("the sender is a member");
+            let count = gap.count;
             if number == link.received {
                 link.receive(count, false);
-                self.deliver(context, version, &Delivery::missed(from, topic, count).into());
+                self.report_gap(context, from, gap);
                 self.accept_early(context, from);
             }
             number = number.saturating_add(count);
         }
         context.send(self.links[&from].ack(self.version), &[from]);
+    }
+
+    /// Queues a gap in the subscriptions that it concerns (lines 12 and 20).
+    fn report_gap(&mut self, context: &mut Context<'_, P, Self>, from: P, gap: Gap) {
+        let (version, missed) = match gap == Gap::UNMATCHED {
+            true => (self.links[&from].predating, Delivery::missed(from, None, 0)),
+            false => (gap.version, Delivery::missed(from, gap.topic, gap.count)),
+        };
+        self.deliver(context, version, &missed.into());
     }
 
     /// Builds a `LOST` message for all publications that should have arrived before `message`.
@@ -216,17 +226,16 @@ impl<P: Peer> Topics<P> {
     /// Advances the expected sequence number to `first`, the publisher's oldest unacknowledged
     /// number.
     ///
-    /// A jump means that one of the two nodes has just created its state for the other. If they
-    /// were in contact before, publications may have been missed in between, so a gap of unknown
-    /// size is reported.
+    /// A jump means that one of the two nodes has just created its state for the other. The
+    /// subscriptions that are older than this state may have missed publications, so they get a gap
+    /// of unknown size. After earlier publications, all subscriptions get it.
     fn skip_to(&mut self, context: &mut Context<'_, P, Self>, from: P, first: u64) {
         let link = self.links.get_mut(&from).expect("the sender is a member");
         let received = link.received;
         if received < first {
             link.receive(first - received, false);
-            if received > 0 || link.was_forgotten {
-                self.deliver(context, u64::MAX, &Delivery::missed(from, None, 0).into());
-            }
+            let version = if received > 0 { u64::MAX } else { link.predating };
+            self.deliver(context, version, &Delivery::missed(from, None, 0).into());
         }
     }
 

@@ -5,6 +5,7 @@
 
 mod batches;
 mod lagging;
+mod meeting;
 mod multiplexing;
 mod ordering;
 mod overtaking;
@@ -26,7 +27,7 @@ use crate::framework::case::Case;
 use crate::framework::scripted::Scripted;
 use properties::{
     ACCOUNTED, ESTABLISHED, FLUSHED, FORGOTTEN, GOES_ON, IN_ORDER, ISOLATED, LEFT_BEHIND, NOTICED,
-    PATIENT, PAUSED, PRIVATE, TRUTHFUL, properties,
+    PATIENT, PAUSED, PRIVATE, REPORTED, TRUTHFUL, properties,
 };
 use user::Step::{Flap, Flush, Publish, Read, Resubscribe, Subscribe};
 use user::{Machine, Report, Step, User};
@@ -55,6 +56,8 @@ pub(super) fn suites() -> Vec<Suite> {
                         time among three messages; the window holds one";
     let forgotten_about = "topics: the publisher forgets the subscriber, and meets it again, at any time \
                            among three messages";
+    let relearned_about = "topics: the publisher forgets an established subscription, and learns of it \
+                           again, at any time among three messages";
     let draining_about = "topics: the window holds one message; messages between the nodes are delayed \
                           without limit, and the transport reports progress in every period";
     let working_about = "topics: a subscription holds one message, and its application reports progress \
@@ -105,10 +108,12 @@ pub(super) fn suites() -> Vec<Suite> {
             forgotten::<Seeded>,
             &[
                 ("keeps_a_forgotten_link", FORGOTTEN),
-                ("reports_no_gap_of_a_new_link", NOTICED),
-                ("numbers_a_new_link_from_zero", TRUTHFUL),
+                ("matches_a_gap_by_its_topic", NOTICED),
+                ("numbers_a_new_link_from_zero", NOTICED),
             ],
         ),
+        Suite::new("topics-relearned-2", relearned_about, relearned::<Machine>)
+            .with_bugs(relearned::<Seeded>, &[("reports_no_gap_of_a_new_link", REPORTED)]),
         Suite::new("topics-draining-2", draining_about, draining::<Machine>)
             .with_bugs(draining::<Seeded>, &[("takes_progress_for_an_answer", PATIENT)]),
         Suite::new("topics-working-2", working_about, working::<Machine>)
@@ -121,6 +126,7 @@ pub(super) fn suites() -> Vec<Suite> {
     direct
         .into_iter()
         .chain(batches::suites())
+        .chain(meeting::suites())
         .chain(multiplexing::suites())
         .chain(ordering::suites())
         .chain(overtaking::suites())
@@ -151,6 +157,7 @@ fn case<X: Protocol<ModelPeer>>(
         | Resubscribe
         | Read
         | Step::Vanish
+        | Step::Meet { peer: PUBLISHER, .. }
         | Step::Report(Report::Working) => (SUBSCRIBER, step),
         _ => (PUBLISHER, step),
     };
@@ -275,6 +282,10 @@ fn failed<X: Protocol<ModelPeer>>() -> World<X> {
 fn forgotten<X: Protocol<ModelPeer>>() -> World<X> {
     let later = outage(true);
     case(settings(), (vec![subscribe("a")], later), &[FORGOTTEN, NOTICED, TRUTHFUL])
+}
+
+fn relearned<X: Protocol<ModelPeer>>() -> World<X> {
+    settled(case(settings(), (vec![subscribe("a")], outage(true)), &[REPORTED]))
 }
 
 fn draining<X: Protocol<ModelPeer>>() -> World<X> {

@@ -35,6 +35,10 @@ pub(super) const LEFT_BEHIND: &str = "no topic waits for a member that is down";
 pub(super) const FORGOTTEN: &str = "nothing is kept for a forgotten member";
 pub(super) const NOTICED: &str =
     "a subscription reports what was published while its node was forgotten, before it goes on";
+pub(super) const REPORTED: &str =
+    "a subscription reports the messages of a publisher that has not known of it";
+pub(super) const UNALARMED: &str =
+    "a subscription that begins after its node has met the publisher reports no gap";
 pub(super) const PATIENT: &str =
     "a publisher waits for a subscriber to which the transport is still delivering";
 pub(super) const PAUSED: &str =
@@ -165,6 +169,13 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             !node(at, 0).script.is_down || node(at, 0).machine().members().next().is_none()
         }),
         Property::new(NOTICED, PropertyKind::Always, is_noticed),
+        Property::new(REPORTED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
+            let has_met = |index| node(at, index).machine().members().next().is_some();
+            !has_met(0) || !has_met(1) || has_marked_all_gaps(at)
+        }),
+        Property::new(UNALARMED, PropertyKind::Always, |at: &At<'_, X>| {
+            subscriptions(at).iter().flat_map(|it| &it.yielded).all(|(_, index)| index.is_some())
+        }),
         // Assumes a window of one message.
         Property::new(PATIENT, PropertyKind::Always, |at: &At<'_, X>| {
             owed(at) <= subscriptions(at)[0].yielded.len() + 1
@@ -277,11 +288,18 @@ fn is_truthful<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
     })
 }
 
-/// Whether the subscription has reported every gap.
-///
-/// There is one exception. When a forgotten subscriber returns, the publisher needs some time to
-/// learn its subscriptions again. Messages published during that time may be skipped without a
-/// report.
+/// Whether the subscription has yielded each published message, or a gap in its place. One gap may
+/// stand for several messages.
+fn has_marked_all_gaps<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
+    let yielded = subscriptions(at)[0].yielded.iter().map(|(_, index)| *index);
+    let following = yielded.clone().chain([Some(node(at, 0).script.published.len())]);
+    let expected = yielded.map(|index| index.map(|it| it + 1));
+    let mut pairs = [Some(0)].into_iter().chain(expected).zip(following);
+    pairs.all(|(expected, next)| expected.zip(next).is_none_or(|(expected, next)| expected == next))
+}
+
+/// Whether the subscription has reported the messages that were published while it was forgotten.
+/// [`REPORTED`] also covers the time in which the publisher learns of the subscription again.
 fn is_noticed<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
     let User { published, while_down, .. } = &node(at, 0).script;
     let is_owed = |index: usize| published[index].1 || while_down.contains(&index);

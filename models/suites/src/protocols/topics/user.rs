@@ -66,6 +66,11 @@ pub(super) enum Step {
     Widen(u64),
     /// The publisher finds this member unfit to relay.
     Demote(ModelPeer),
+    /// The node learns of a member that it has not known.
+    Meet {
+        peer: ModelPeer,
+        is_joining: bool,
+    },
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -176,6 +181,9 @@ impl Script for User {
             Step::Demote(peer) => {
                 vec![Request::Demote(vec![(peer, Rank { is_lagging: true, blamed_in: 1 })])]
             }
+            Step::Meet { peer, is_joining } => {
+                Vec::from_iter(is_joining.then_some(Request::MetOnJoining(peer)))
+            }
             Step::Multiplexes(peer) => vec![Request::Multiplexes(peer)],
             Step::Publish(topic) => {
                 let payload = self.offer(&topic);
@@ -229,8 +237,12 @@ impl Script for User {
     }
 
     fn change(&self, step: &Step) -> Option<Change<ModelPeer>> {
-        let change = if self.is_down { Change::Up } else { Change::Down };
-        matches!(step, Step::Flap { .. }).then(|| change(SUBSCRIBER))
+        match step {
+            Step::Flap { .. } if self.is_down => Some(Change::Up(SUBSCRIBER)),
+            Step::Flap { .. } => Some(Change::Down(SUBSCRIBER)),
+            Step::Meet { peer, .. } => Some(Change::Up(*peer)),
+            _ => None,
+        }
     }
 
     fn before_timer(&self) -> Option<Request<ModelPeer>> {
