@@ -133,6 +133,7 @@ pub(crate) enum Extension {
     Replacement(replacement::Message),
     /// The sender has dropped writes to the map that were meant for the receiver. If `is_direct`, the sender
     /// is their writer or relays a collector's batches, and has found its own path to the receiver too slow.
+    /// Only release 0.1.6 acts on that flag.
     MapSkipped { is_direct: bool },
     /// Tells a collector that an update of the sender was delayed. Unless `is_late`, the update only had to
     /// be retransmitted.

@@ -14,6 +14,7 @@
 mod congestion;
 mod curve;
 mod flows;
+mod jitter;
 mod lanes;
 mod lateness;
 mod losses;

@@ -16,8 +16,8 @@
 //!
 //! A router with a large buffer drops no packets, but can delay the failure detector's probes by
 //! seconds. The controller therefore also reacts to queueing delay: moderate delay pauses slow
-//! start, and high delay halves the window. Delay that persists at a small window has another
-//! cause, such as a new route, and becomes the new baseline.
+//! start, and high delay halves the window, unless it is only [jitter](super::jitter). Delay that
+//! persists at a small window has another cause, such as a new route, and becomes the new baseline.
 //!
 //! Over TCP, the datagram size limit may be so high that a single datagram occupies a slow link for
 //! seconds. Such datagrams therefore start short, and grow with the window. A loss does not shorten
@@ -28,6 +28,7 @@ use core::time::Duration;
 
 use super::curve::Curve;
 use super::flows::Flows;
+use super::jitter::Jitter;
 use super::lateness::Lateness;
 use super::losses::{Evidence, Losses};
 use super::reordering::Reordering;
@@ -40,6 +41,9 @@ const INITIAL: usize = 10;
 const MINIMUM: usize = 2;
 
 /// The growth per round trip that gives a flow the same share as TCP Reno, in datagrams (RFC 9438, 4.3).
+///
+/// The RFC raises it to 1 once Reno's window has regained its size before the reduction. Paced paths would then
+/// leave CUBIC less than a third of a link with a short queue, and ten of them would let a deep queue grow.
 const RENO: f64 = 0.53;
 
 /// The queueing delay at which the window halves. Slow start pauses at a quarter of this value.
@@ -95,10 +99,11 @@ pub(super) struct Congestion {
     /// The serial number of the first packet sent after the window was last reduced for a loss.
     /// Losses of earlier packets cause no further reduction.
     recovery: u64,
+    /// The serial of the first packet sent after the latest outage, or `u64::MAX` during an outage.
+    outage_end: u64,
     /// The serial of the first packet sent after the window was last reduced for delay.
     draining: u64,
-    /// The highest serial that has given a round-trip sample.
-    latest_sample: u64,
+    jitter: Jitter,
     /// The baseline: the part of the delay that is not caused by this path's own traffic.
     accepted_delay: Duration,
     /// The queueing delay: the latest delay minus `accepted_delay`.
@@ -128,8 +133,9 @@ impl Congestion {
             used_at: None,
             flows: 1,
             recovery: 0,
+            outage_end: 0,
             draining: 0,
-            latest_sample: 0,
+            jitter: Jitter::default(),
             accepted_delay: Duration::ZERO,
             queue_delay: Duration::ZERO,
             was_drained_in_vain: false,
@@ -240,6 +246,10 @@ impl Congestion {
 
     /// Handles the loss of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_lost(&mut self, serial: u64, next: u64, was_in_spike: bool, rtt: &Rtt) {
+        // The window has already collapsed for these losses, and they say nothing about the restored link.
+        if serial < self.outage_end {
+            return;
+        }
         let is_new = serial >= self.recovery;
         let evidence = match (rtt.shows_queue(), is_new) {
             (false, _) => Evidence::Delay { was_in_spike },
@@ -262,9 +272,10 @@ impl Congestion {
         }
     }
 
-    /// Handles the arrival of transmission `serial`, which proves a loss false if the transmission was
-    /// declared lost. `next` is the next unused serial.
+    /// Handles the arrival of transmission `serial`. That ends an outage, and proves a loss false if the
+    /// transmission was declared lost. `next` is the next unused serial.
     pub(super) fn on_echo(&mut self, serial: u64, next: u64) {
+        self.outage_end = self.outage_end.min(next);
         if !self.losses.retract(serial) {
             return;
         }
@@ -282,19 +293,25 @@ impl Congestion {
 
     /// Handles the round-trip sample of transmission `serial`. `next` is the next unused serial.
     pub(super) fn on_delay(&mut self, serial: u64, next: u64, rtt: &Rtt) {
+        let delay = rtt.total_delay();
+        let is_overtaken = self.jitter.on_sample(serial, next, delay);
         // An overtaken packet has taken a detour, which says nothing about the queue.
-        if serial >= self.latest_sample {
-            self.latest_sample = serial;
-            self.losses.on_delay(rtt.delay());
+        if is_overtaken {
+            return;
         }
+        self.losses.on_delay(rtt.delay());
         if serial < self.recovery.max(self.draining) {
             return;
         }
-        let delay = rtt.total_delay();
         self.accepted_delay = self.accepted_delay.min(delay);
         self.queue_delay = delay - self.accepted_delay;
         if self.queue_delay <= MAX_QUEUE {
             self.was_drained_in_vain = false;
+            self.jitter.on_low_delay();
+            return;
+        }
+        let may_be_jitter = self.jitter.on_high_delay(serial, next);
+        if may_be_jitter {
             return;
         }
         // Only so small a window shows that the delay has another cause. Other paths get one more round trip to
@@ -310,10 +327,15 @@ impl Congestion {
         self.undo = None;
     }
 
-    /// Collapses the window, since nothing was acknowledged for several probe timeouts.
+    /// Collapses the window, since nothing was acknowledged for several probe timeouts. The *outage* lasts until
+    /// the next acknowledgement.
+    ///
+    /// The slow start threshold does not fall, unlike in RFC 9438 (4.8). A path outlives many outages, and one that
+    /// meets a small window would end slow start for good. If the link has become slower, a loss will show that.
     pub(super) fn on_persistent_congestion(&mut self) {
-        self.slow_start_to(self.slow_start_threshold.min(self.window).max(self.window / 2));
+        self.slow_start_to(self.slow_start_threshold.max(self.window / 2));
         self.window = MINIMUM * self.datagram;
+        self.outage_end = u64::MAX;
         self.events += 1;
     }
 

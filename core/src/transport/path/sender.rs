@@ -31,7 +31,11 @@ use crate::wire::{Wire, encode_message};
 /// Probes are at most this far apart, unless a round trip takes longer.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
 
-/// After this number of probe timeouts the window collapses (RFC 9002, 7.6.1).
+/// After this number of probe timeouts the peer may have failed, and the window collapses.
+///
+/// RFC 9002 (7.6.1) uses a duration instead, because each packet of a trickle restarts the probe timer. Here
+/// such a trickle only postpones the collapse until the window is full. If the link returns earlier, the losses
+/// reduce the window as usual. In return, one count also tells the services that a path is stalled.
 const PERSISTENT: u8 = 3;
 
 /// After this number of probe timeouts the path is given up. That takes 2 to 8 seconds.

@@ -132,10 +132,8 @@ pub(super) struct Path {
 
 impl Path {
     pub(super) fn new() -> Self {
-        let mut sender = Sender::new(0, Rtt::default(), DATAGRAM);
-        sender.is_open = true;
         Self {
-            sender,
+            sender: Sender::new(0, Rtt::default(), DATAGRAM),
             receiver: Receiver::new(true),
             scratch: Rc::default(),
             period: STEP,
@@ -161,6 +159,8 @@ impl Path {
             packet.mtu.and_then(|answer| self.sender.mtu.discovery.on_message(answer));
         }
         self.sender.handle_timeout(now);
+        // A sender that has given up tries again at once.
+        self.sender.is_open = true;
         while !self.is_idle && self.sender.bulk.bytes() < 2 << 20 {
             self.sender.bulk.push(Bulk::of(Bytes::from_static(&FRAME), Bytes::new()));
         }

@@ -2,6 +2,7 @@
 //! same result in every run.
 
 use alloc::vec::Vec;
+use core::mem;
 
 use super::bottleneck::{Bottleneck, Flow, MS, Path};
 use super::cubic::Cubic;
@@ -228,5 +229,89 @@ fn cubic_keeps_a_third_of_a_route_that_has_become_longer() {
         link.run(20, flows);
         let shares = link.run(60, flows);
         assert!(shares[1] > 1.0 / 3.0, "queue of {queue} ms: {shares:?}");
+    }
+}
+
+/// Drops all packets for some seconds.
+fn interrupt(link: &mut Bottleneck, path: &mut Path, seconds: u32) {
+    let loss = mem::replace(&mut link.loss, 1.0);
+    link.run(seconds, &mut [path]);
+    link.loss = loss;
+}
+
+/// The next probe takes up to a second, and slow start about ten round trips.
+#[test]
+fn a_path_regains_its_rate_after_an_outage() {
+    for (rate, rtt, loss, recovery) in
+        [(100.0, 80, 0.0, 2), (5.0, 80, 0.0, 2), (20.0, 300, 0.0, 4), (30.0, 80, 0.01, 2)]
+    {
+        for outages in [&[1][..], &[3], &[8], &[20], &[2, 2, 2]] {
+            let mut link = Bottleneck::new(rate, rtt * MS, 50 * MS);
+            link.loss = loss;
+            let mut path = Path::new();
+            link.run(5, &mut [&mut path]);
+            let before = link.run(2, &mut [&mut path])[0];
+            for &seconds in outages {
+                link.run(1, &mut [&mut path]);
+                interrupt(&mut link, &mut path, seconds);
+            }
+            link.run(recovery, &mut [&mut path]);
+            let after = link.run(1, &mut [&mut path])[0];
+            assert!(after > before / 2.0, "{rate} Mbit/s, {rtt} ms, {outages:?}: {after}");
+        }
+    }
+}
+
+#[test]
+fn an_outage_before_the_window_has_grown_does_not_end_slow_start() {
+    let mut link = Bottleneck::new(100.0, 80 * MS, 50 * MS);
+    let mut path = Path::new();
+    path.sender.rtt.update(link.now, link.rtt);
+    interrupt(&mut link, &mut path, 3);
+    link.run(2, &mut [&mut path]);
+    let shares = link.run(2, &mut [&mut path]);
+    assert!(shares[0] > 0.5, "{shares:?}");
+}
+
+#[test]
+fn a_path_does_not_flood_a_link_that_returns_slower() {
+    let mut link = Bottleneck::new(100.0, 80 * MS, 50 * MS);
+    let mut path = Path::new();
+    link.run(3, &mut [&mut path]);
+    interrupt(&mut link, &mut path, 3);
+    link.rate = 2.0;
+    let before = path.sender.stats().sent_packets;
+    link.run(10, &mut [&mut path]);
+    let sent = path.sender.stats().sent_packets - before;
+    // The link carries 2,100 packets in this time.
+    assert!((1500..2300).contains(&sent), "{sent}");
+}
+
+#[test]
+fn jitter_is_no_queue() {
+    for (rate, rtt, scatter) in
+        [(5.0, 600, 300), (5.0, 100, 300), (5.0, 100, 450), (0.5, 600, 300), (0.5, 100, 600)]
+    {
+        let mut link = Bottleneck::new(rate, rtt * MS, 200 * MS);
+        link.scatter = scatter * MS;
+        let mut path = Path::new();
+        link.run(10, &mut [&mut path]);
+        let shares = link.run(30, &mut [&mut path]);
+        assert!(shares[0] > 0.5, "{rate} Mbit/s, {rtt} ms, {scatter} ms: {shares:?}");
+    }
+}
+
+#[test]
+fn jitter_hides_no_queue() {
+    for (rate, count, scatter) in [(5.0, 1, 100), (5.0, 1, 300), (1.0, 1, 300), (10.0, 4, 300)] {
+        let mut link = Bottleneck::new(rate, 100 * MS, 10_000 * MS);
+        link.scatter = scatter * MS;
+        let mut paths = Path::of_one_node(count);
+        let mut flows = Vec::from_iter(paths.iter_mut().map(|it| it as &mut dyn Flow));
+        for _ in 0..60 {
+            link.run(1, &mut flows);
+            let queue = link.idle_at.saturating_sub(link.now);
+            assert!(queue < 400 * MS, "{rate} Mbit/s, {count} paths, {scatter} ms: {queue:?}");
+        }
     }
 }
