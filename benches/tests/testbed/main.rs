@@ -7,6 +7,7 @@ mod broadcast;
 mod currency;
 mod degraded;
 mod idle;
+mod joining;
 mod lagging;
 mod lingering;
 mod load;

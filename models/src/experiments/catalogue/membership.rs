@@ -69,8 +69,7 @@ fn probes() -> BuiltinExperiment {
 fn cluster() -> BuiltinExperiment {
     let nodes = Parameter { default: 100.0, ..nodes(5000) };
     let latency = Parameter { default: 0.001, ..latency(OVERLAY_PERIOD as u32) };
-    let about =
-        "complete nodes with the default settings join, confirm a message, and detect a crash";
+    let about = "nodes with the default Standard stack join, confirm a message, and detect a crash";
     BuiltinExperiment::new("cluster", about, vec![nodes, LOSS, latency], |settings| {
         Ok(Box::new(Cluster {
             nodes: settings.whole("nodes"),
