@@ -341,43 +341,27 @@ REGRESSIONS = {
     ),
     "a-slow-source-is-kept": (
         "leaves_a_slow_source",
-        Bug(
-            "cluster/services/map/repair/sources.rs",
-            "self.unanswered >= LATE << self.switches",
-            "false",
-        ),
+        Bug("cluster/services/map/repair/slices.rs", "self.used >= self.length", "false"),
     ),
     "the-second-waits-for-its-turn": (
         "the_turn_of_a_slow_member",
-        Bug(
-            "cluster/services/map/repair/sources.rs",
-            "self.duration >= SECOND_TURN",
-            "false",
-        ),
+        Bug("cluster/services/map/repair/sources.rs", "position == 1", "false"),
     ),
     "a-source-is-found-by-chance": (
         "looks_for_a_source_in_its_zone",
-        Bug(
-            "cluster/services/map/repair/sources.rs",
-            "Some(Request::Compare(self.next_in_zone(view).unwrap_or(writer)))",
-            "None",
-        ),
+        Bug("cluster/services/map/repair.rs", "map.is_synchronized() && is_missing", "false"),
     ),
-    "only-a-gap-blames-the-relay": (
+    "a-poll-prompts-no-repair": (
+        "as_soon_as_a_due_write_is_missing",
+        Bug("cluster/services/map/receiving.rs", "self.seek_source(cx, from, watermark)", "()"),
+    ),
+    "no-pass-has-a-slice": (
         "a_zone_catches_up",
-        Bug(
-            "cluster/services/map/repair/sources.rs",
-            "is_remote && self.duration >= LATE",
-            "false",
-        ),
+        Bug("cluster/services/map/repair.rs", "self.machine().is_synchronized()", "false"),
     ),
-    "an-ignored-pass-goes-on": (
+    "only-an-ignored-pass-yields": (
         "answers_that_it_ignores",
-        Bug(
-            "cluster/services/map/repair/sources.rs",
-            "source.is_some_and(|it| !self.may_fetch_from(view, it))",
-            "false",
-        ),
+        Bug("cluster/services/map/repair.rs", "self.slice.is_over()", "false"),
     ),
     "the-latest-writer-stands-for-all": (
         "to_a_second_cluster",

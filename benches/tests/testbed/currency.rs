@@ -1,6 +1,7 @@
 //! A replica is marked while it lacks writes, and no longer. `--nocapture` prints the figures.
 
 use std::cell::Cell;
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -97,7 +98,7 @@ fn a_replica_is_marked_while_it_copies_the_writes_of_a_dead_writer() {
     const SLOW: usize = 2;
     const JOB: usize = 3;
     // Later writes hide the lack from the counts in digests. The replica then learns of it only from a
-    // pass, and its first pass may be with the dead writer, and take six seconds to time out.
+    // pass, and its first pass may be with the dead writer.
     for (later_writes, limit) in [(0, 5 * SECOND), (20, 11 * SECOND)] {
         for seed in SEEDS {
             let mut testbed = fresh_cluster(4, seed);
@@ -240,6 +241,69 @@ fn a_skipped_replica_is_marked_within_a_second_and_a_half() {
             testbed.run_for(SECOND * 3 / 2 + SECOND / 5);
             let freshness = testbed.endpoint(slow).map_freshness();
             assert_eq!(freshness, Err(Stale::MapLagging), "{size} nodes, seed {seed}");
+        }
+    }
+}
+
+/// The first members import over links of this rate, for longer than the test lasts. Another member writes
+/// once a second, and cannot reach the last one. Returns the longest delay of these writes at that member.
+fn delay_beside_imports(size: usize, importers: usize, rate: f64, seed: u64) -> Duration {
+    let (writer, replica) = (size - 2, size - 1);
+    let mut testbed = fresh_cluster(size, seed);
+    (0..importers).for_each(|node| testbed.impair(node, link(rate)));
+    testbed.network.blocked.extend([(writer, replica), (replica, writer)]);
+    let mut imported = 0;
+    let mut missing = VecDeque::new();
+    let mut delay = Duration::ZERO;
+    for step in 0..600 {
+        for importer in 0..importers {
+            testbed.call(importer, |node, now| {
+                while node.map_write(now, &put(imported, 1000)).is_ok() {
+                    imported += 1;
+                }
+            });
+        }
+        if step % 20 == 0 {
+            let key = format!("beat/{step}");
+            testbed.write(writer, [Write::put(key.clone(), "")]);
+            missing.push_back((key, testbed.now()));
+        }
+        testbed.run_for(STEP);
+        missing.retain(|(key, _)| testbed.endpoint(replica).map_get(key).is_none());
+        delay = delay.max(missing.front().map_or(Duration::ZERO, |(_, at)| testbed.now() - *at));
+    }
+    delay
+}
+
+#[test]
+fn a_pass_with_a_slow_source_holds_up_no_other_repair() {
+    for (size, importers, rate) in
+        [(5, 1, 256e3), (5, 1, 1e6), (5, 1, 1e7), (12, 1, 1e6), (6, 2, 1e6)]
+    {
+        let run = |seed| delay_beside_imports(size, importers, rate, seed);
+        let delays = Vec::from_iter((0..3).map(run));
+        println!("{size} nodes, {importers} importing at {rate} bit/s: {delays:?}");
+        assert!(delays.iter().all(|it| *it <= 6 * SECOND), "{size} nodes, {rate}: {delays:?}");
+    }
+}
+
+/// Each answer takes 8 s, which is several slices. A second source would send the same entries again.
+#[test]
+fn a_replica_on_a_slow_link_keeps_its_source() {
+    const SLOW: usize = 0;
+    const WRITER: usize = 1;
+    const OTHER: usize = 2;
+    for seed in SEEDS {
+        let mut testbed = fresh_cluster(5, seed);
+        testbed.impair(SLOW, link(256e3));
+        testbed.network.blocked.extend([(SLOW, WRITER), (WRITER, SLOW)]);
+        testbed.run_for(10 * SECOND);
+        testbed.write(WRITER, (0..25).map(|key| put(key, 10_000)));
+        let start = testbed.now();
+        while keys(&testbed, SLOW) <= 25 {
+            assert!(testbed.now() < start + 14 * SECOND, "seed {seed}");
+            testbed.write(OTHER, [Write::put("counter", "")]);
+            testbed.run_for(2 * STEP);
         }
     }
 }

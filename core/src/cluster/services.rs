@@ -255,9 +255,7 @@ impl Services {
             Frame::Extension(Extension::MapReport { report, is_survey }) => {
                 self.map.on_report(cx, from, report, is_survey)
             }
-            Frame::Extension(Extension::MapSkipped { is_direct }) => {
-                self.map.on_skipped(cx, from, is_direct)
-            }
+            Frame::Extension(Extension::MapSkipped { .. }) => self.map.on_skipped(cx, from),
             Frame::Extension(Extension::Complaint { is_late }) => {
                 self.collecting.on_complaint(cx.view, from, is_late)
             }

@@ -49,6 +49,7 @@ use self::reading::watch::Watches;
 use self::receiving::acknowledging::{Askers, acknowledgement};
 use self::receiving::clocks::Clocks;
 use self::repair::serving::Serving;
+use self::repair::slices::Slice;
 use self::repair::sources::Sources;
 use self::storage::Storage;
 use self::writing::confirming::Confirmations;
@@ -87,6 +88,7 @@ pub(crate) struct MapService {
     /// The entry of a write that is about to linger.
     withheld: Option<Entry>,
     sources: Sources,
+    slice: Slice,
     leaving: Leaving,
     owners: Owners,
     leases: Leases,
@@ -127,6 +129,7 @@ impl MapService {
             quota: Quota::default(),
             withheld: None,
             sources: Sources::default(),
+            slice: Slice::default(),
             leaving: Leaving::default(),
             leases: Leases::default(),
             watches: Watches::default(),
@@ -368,8 +371,7 @@ impl MapService {
         self.protocol.outlet.shedding.on_period(cx, &self.pacing);
         self.currency.report_lacks(cx, &self.protocol.machine);
         self.follow_currency(cx);
-        let request = self.sources.on_period(cx, &self.protocol.machine, self.currency.machine());
-        request.into_iter().for_each(|request| self.request(cx, request));
+        self.time_repair(cx);
     }
 
     fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::fanout::Route;
 use crate::protocols::map::LAST;
 use crate::protocols::map::entry::{DOT, Dot, Entry, MAX_ENTRY, MAX_KEY};
+use crate::protocols::map::replica::Replica;
 use crate::protocols::map::seen::Interval;
 use crate::protocols::map::tree::{Range, shared_prefix};
 use crate::wire::{Malformed, Reader, Wire, Writer};
@@ -93,8 +94,13 @@ impl Digest {
         Some(self.seen).filter(|seen| *seen < u64::MAX)
     }
 
+    /// Whether its sender's replica differs from this one.
+    pub(crate) fn differs_from(&self, replica: &Replica) -> bool {
+        self.fingerprint != replica.fingerprint()
+    }
+
     /// Whether the digest is a reply that asks its receiver to pull.
-    pub(super) fn is_summons(&self) -> bool {
+    pub(crate) fn is_summons(&self) -> bool {
         self.is_reply && self.seen().is_none()
     }
 }

@@ -52,10 +52,7 @@ impl MapService {
         }
         self.currency.on_poll(cx, &self.protocol.machine, from, watermark, is_survey);
         self.follow_currency(cx);
-        let repair = self.sources.on_poll(cx.view, &self.protocol.machine, from, watermark);
-        if let Some(request) = repair {
-            self.request(cx, request);
-        }
+        self.seek_source(cx, from, watermark);
     }
 
     pub(crate) fn on_report(
@@ -75,9 +72,8 @@ impl MapService {
         }
     }
 
-    pub(crate) fn on_skipped(&mut self, cx: &mut Cx<'_>, from: SocketPeer, is_direct: bool) {
+    pub(crate) fn on_skipped(&mut self, cx: &mut Cx<'_>, from: SocketPeer) {
         if cx.view.serves(from) {
-            self.sources.on_skipped(is_direct);
             self.currency.on_message(cx, from, currency::Message::Skipped);
             self.follow_currency(cx);
         }

@@ -1,11 +1,14 @@
 //! Connects the map's anti-entropy to the node: digests, and the queries and answers of a pass.
 
 pub(super) mod serving;
+pub(super) mod slices;
 pub(super) mod sources;
 
+use self::slices::Slice;
 use super::MapService;
 use super::writing::pacing::answers_polls;
 use crate::cluster::context::Cx;
+use crate::protocols::currency::{Status, Watermark};
 use crate::protocols::map::{self, Message, Request};
 use crate::{Event, SocketPeer};
 
@@ -15,8 +18,50 @@ impl MapService {
         self.currency.on_digest(cx, &self.protocol.machine, from, digest);
         self.follow_currency(cx);
         let is_avoided = digest.is_synchronized() && self.currency.avoids(cx.lifecycle, from);
-        if !is_avoided && self.sources.may_handle(cx.view, self.currency.machine(), from) {
-            self.step(cx, Event::Message { from, message: Message::Digest(digest) });
+        if is_avoided || !self.admits(cx, from) {
+            return;
+        }
+        if self.replaces_source(cx, from, digest) {
+            self.slice = self.slice.doubled();
+            return self.request(cx, Request::Switch(from));
+        }
+        if self.machine().source().is_none() {
+            self.slice = Slice::default();
+        }
+        self.step(cx, Event::Message { from, message: Message::Digest(digest) });
+    }
+
+    /// Counts a period of the map.
+    pub(super) fn time_repair(&mut self, cx: &mut Cx<'_>) {
+        let currency = self.currency.machine();
+        let is_lagging = currency.is_behind() || currency.lacks_due_write();
+        self.sources.on_period(is_lagging);
+        let Some(source) = self.machine().source() else { return };
+        self.slice.on_period();
+        // A lagging node is often on a slow link, where a new pass would fetch the same entries again.
+        if is_lagging && self.slice.is_progressing(cx, source) && self.admits(cx, source) {
+            self.request(cx, Request::Progress);
+        }
+        if self.should_yield(cx, source) {
+            self.slice.on_asked(cx.now);
+            for member in self.sources.next_substitutes(cx.view, self.currency.machine(), source) {
+                self.request(cx, Request::Insist(member));
+            }
+        }
+    }
+
+    /// Compares with a member of the zone if a due write is missing. Random digests rarely come from there.
+    pub(super) fn seek_source(
+        &mut self,
+        cx: &mut Cx<'_>,
+        writer: SocketPeer,
+        watermark: Watermark,
+    ) {
+        let map = self.machine();
+        let is_missing = map.replica().seen().prefix(watermark.writer) < watermark.due;
+        if map.is_synchronized() && is_missing {
+            let member = self.sources.next_in_zone(cx.view).unwrap_or(writer);
+            self.request(cx, Request::Compare(member));
         }
     }
 
@@ -34,9 +79,11 @@ impl MapService {
     }
 
     pub(super) fn on_answer(&mut self, cx: &mut Cx<'_>, from: SocketPeer, answer: map::Answer) {
-        self.sources.on_answer();
-        if !self.sources.may_handle(cx.view, self.currency.machine(), from) {
+        if !self.admits(cx, from) {
             return;
+        }
+        if self.machine().source() == Some(from) {
+            self.slice.on_answer(self.currency.status(cx.view) != Status::Current);
         }
         if answer.is_cut_short() {
             self.adapt_window(cx, from);
@@ -47,6 +94,27 @@ impl MapService {
             None => Some(Message::Answer(answer)),
         };
         message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
+    }
+
+    fn admits(&self, cx: &Cx<'_>, member: SocketPeer) -> bool {
+        self.sources.admits(cx.view, self.currency.machine(), member)
+    }
+
+    /// Whether the pass with `source` should yield. Passes after a start or an outage have no slice, since
+    /// the replica is marked until such a pass has finished.
+    fn should_yield(&self, cx: &Cx<'_>, source: SocketPeer) -> bool {
+        let has_slice = self.machine().is_synchronized() && !self.currency.machine().has_outage();
+        let is_ignored = !self.admits(cx, source);
+        has_slice && (self.slice.is_over() || is_ignored)
+    }
+
+    /// Whether the pass in progress yields to the sender of this digest.
+    fn replaces_source(&self, cx: &Cx<'_>, from: SocketPeer, digest: map::Digest) -> bool {
+        let map = self.machine();
+        map.source().is_some_and(|source| source != from && self.should_yield(cx, source))
+            && digest.is_summons()
+            && digest.differs_from(map.replica())
+            && self.slice.is_prompt(cx, from)
     }
 
     /// Fetches several ranges at once over a long link, as long as the disk keeps up.
