@@ -303,6 +303,108 @@ fn a_replica_that_is_slower_than_all_writers_together_is_marked() {
     }
 }
 
+/// A link of this many bits per second in each direction.
+fn thin(rate: f64) -> Impairment {
+    let link = Some(Bottleneck { rate, queue: 200 * MS });
+    Impairment { uplink: link, downlink: link, ..Impairment::default() }
+}
+
+/// Runs for this time. Returns the share of the updates of the `senders` that have lingered.
+fn lingering_share(cluster: &mut Announcers, senders: &[usize], time: Duration) -> f64 {
+    let handed_over = |cluster: &Announcers| -> u64 {
+        senders.iter().map(|it| used_by(cluster.testbed.endpoint(*it)).lingering_updates).sum()
+    };
+    let before = handed_over(cluster);
+    let updates = cluster.run_for(time).iter().filter(|it| senders.contains(it)).count();
+    (handed_over(cluster) - before) as f64 / updates as f64
+}
+
+/// The members send 160 kbit/s together, of which no collector can send nine copies. The test outlasts
+/// the first bans, so the senders try the collectors again.
+#[test]
+fn members_with_thin_links_do_without_a_collector() {
+    for (service, size) in [(Service::Map, 10), (Service::Map, 20), (Service::Broadcast, 20)] {
+        let mut cluster = Announcers::local(service, size, LINGER, 1);
+        cluster.length = 20_000 / size;
+        (0..size).for_each(|node| cluster.testbed.impair(node, thin(1e6)));
+        cluster.run_for(10 * SECOND);
+        cluster.testbed.reset();
+        let mut stale = 0;
+        for _ in 0..600 {
+            cluster.run_for(100 * MS);
+            let is_stale = |node: &usize| cluster.testbed.endpoint(*node).map_freshness().is_err();
+            stale += (0..size).filter(is_stale).count();
+        }
+        let delays = cluster.testbed.record.deliveries.iter().map(|it| it.latency);
+        let delay = delays.max().expect("updates have arrived");
+        println!("{service:?}, {size} nodes: {delay:?}, {stale} stale reads");
+        assert!(delay <= 2500 * MS && stale < 6 * size, "{service:?}, {size} nodes");
+
+        (0..size).for_each(|node| cluster.testbed.impair(node, Impairment::default()));
+        cluster.run_for(120 * SECOND);
+        assert!(lingering_share(&mut cluster, &Vec::from_iter(0..size), SECOND) >= 1.0);
+    }
+}
+
+/// The members write 20 kB a second together, for longer than the first ban lasts. Each write has a new
+/// key, so that no later write hides its loss. Returns the longest delay between members other than `slow`.
+fn delay_of_new_keys(testbed: &mut Testbed, slow: usize) -> Duration {
+    let healthy = || (0..SIZE).filter(|node| *node != slow);
+    let mut missing = Vec::new();
+    let mut delay = Duration::ZERO;
+    for turn in 0..45 * SIZE {
+        let (writer, key) = (turn % SIZE, format!("new/{turn}"));
+        testbed.write(writer, [Write::put(key.clone(), message(20_000 / SIZE))]);
+        missing.extend((writer != slow).then_some((key, testbed.now())));
+        testbed.run_for(SECOND / SIZE as u32);
+        missing.retain(|(key, _)| healthy().any(|it| testbed.endpoint(it).map_get(key).is_none()));
+        delay = delay.max(missing.first().map_or(Duration::ZERO, |(_, at)| testbed.now() - *at));
+    }
+    delay
+}
+
+#[test]
+fn a_collector_with_a_thin_link_delays_the_others_briefly() {
+    for rate in [128e3, 256e3, 512e3, 1e6] {
+        for seed in SEEDS {
+            let mut testbed = Announcers::local(Service::Map, SIZE, LINGER, seed).testbed;
+            let collector = collector(&testbed);
+            testbed.impair(collector, thin(rate));
+            let delay = delay_of_new_keys(&mut testbed, collector);
+            println!("{rate} bit/s, seed {seed}: {delay:?}");
+            assert!(delay <= 5 * SECOND, "{rate} bit/s, seed {seed}: {delay:?}");
+        }
+    }
+}
+
+#[test]
+fn neither_loss_nor_long_links_end_lingering() {
+    for (delay, loss, length) in [(MS, 0.2, 100), (40 * MS, 0.0, 4000)] {
+        let configs = (0..SIZE).map(|node| lingering(node, LINGER)).collect();
+        let mut cluster = Announcers::new(Service::Map, configs, delay, 1);
+        cluster.length = length;
+        cluster.testbed.network.loss = loss;
+        let share = lingering_share(&mut cluster, &Vec::from_iter(0..SIZE), 20 * SECOND);
+        assert!(share >= 1.0, "{delay:?}: {share}");
+    }
+}
+
+#[test]
+fn slow_members_end_no_lingering_of_the_others() {
+    for seed in SEEDS {
+        let mut cluster = Announcers::local(Service::Map, SIZE, LINGER, seed);
+        cluster.length = 1000;
+        let collector = collector(&cluster.testbed);
+        let members = Vec::from_iter((1..=SIZE).map(|offset| (collector + offset) % SIZE));
+        let (slow, healthy) = members.split_at(3);
+        for node in slow {
+            cluster.testbed.impair(*node, Impairment { uplink: None, ..thin(128e3) });
+        }
+        let share = lingering_share(&mut cluster, healthy, 20 * SECOND);
+        assert!(share >= 1.0, "seed {seed}: {share}");
+    }
+}
+
 #[test]
 fn broadcasts_go_on_for_longer_than_the_stores_last() {
     let mut cluster = Announcers::local(Service::Broadcast, 6, LINGER, 1);

@@ -8,11 +8,11 @@
 //! |---|---|---|
 //! | [`participants`] | any | lists the members that take part, in the order in which they become collectors |
 //! | [`quota`] | sender | decides whether a service is quiet enough to linger |
-//! | [`choice`] | sender | chooses the collector, and avoids bad ones |
+//! | [`choice`] | sender | chooses the collector, avoids bad ones, and gives up on overloaded ones |
 //! | [`trips`] | sender | measures how well the collector works |
 //! | [`complaints`] | collector | decides to resign |
 //! | [`relays`] | collector | plans the route, and demotes slow relays |
-//! | [`sending`] | collector or relay | goes round a silent child, and skips a slow one |
+//! | [`sending`] | collector or relay | goes round a silent child, skips a slow one, and detects overload |
 
 mod choice;
 mod complaints;
@@ -35,7 +35,7 @@ use self::participants::Participants;
 pub(super) use self::participants::{hash, takes_part};
 pub(super) use self::quota::Quota;
 use self::relays::Relays;
-use self::sending::send;
+use self::sending::{is_overloaded, send};
 use self::trips::{Delay, Trips};
 pub(crate) use self::update::Update;
 use super::Service;
@@ -83,6 +83,7 @@ impl CollectingService {
             && cx.lifecycle.has_joined()
             && !cx.lifecycle.is_leaving()
             && self.participants.ranked(cx.view).len() > 1
+            && !self.choice.has_given_up(cx.view)
     }
 
     /// The live members that get no batches.
@@ -93,6 +94,7 @@ impl CollectingService {
     pub(super) fn hand_over(&mut self, cx: &mut Cx<'_>, update: &Update) {
         let update = update.encoded();
         let collector = self.choice.collector(cx.view, self.participants.ranked(cx.view));
+        self.relays.note_collector(cx.view, collector);
         self.trips.begin(cx, collector, &update);
         let timeout = ticks(self.trips.timeout(cx.view));
         cx.metrics.mechanisms.lingering_updates += 1;
@@ -134,9 +136,13 @@ impl CollectingService {
         message: Message<SocketPeer>,
     ) {
         if let Message::Collect { .. } = message {
+            self.renew_route(cx);
+            if is_overloaded(cx, self.relays.children()) {
+                // The update does not return, so its sender passes it on to all members.
+                return self.resign(cx, &[from]);
+            }
             cx.metrics.mechanisms.collected_updates += 1;
             self.complaints.on_update(cx.view, from);
-            self.renew_route(cx);
         }
         self.step(cx, Event::Message { from, message });
     }
@@ -149,7 +155,7 @@ impl CollectingService {
     }
 
     pub(super) fn on_resignation(&mut self, view: &NodeView, from: SocketPeer) {
-        self.choice.avoid(view, from);
+        self.choice.on_resignation(view, from);
     }
 
     fn resign(&mut self, cx: &mut Cx<'_>, senders: &[SocketPeer]) {
@@ -182,7 +188,8 @@ impl CollectingService {
                 Notice::Overdue(collector) => {
                     cx.metrics.mechanisms.overdue_updates += 1;
                     self.trips.abandon();
-                    self.on_delay(cx, Delay { collector, is_late: true, is_lasting: true });
+                    self.choice.on_overdue(cx.view, collector);
+                    tell(cx, &[collector], Extension::Complaint { is_late: true });
                 }
             }
         }

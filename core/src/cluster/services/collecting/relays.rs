@@ -4,6 +4,8 @@
 //! it. A complaint blames its sender and all relays above that sender. Suspected members become leaves
 //! first, and then the members that were blamed most recently.
 //!
+//! A sender needs its own route when its collector fails, so it blames each collector in advance.
+//!
 //! A child that does not answer this node may still answer others, so its batches take a detour through
 //! another member.
 
@@ -31,12 +33,25 @@ pub(super) struct Relays {
     /// The members that do not answer this node.
     silent: Vec<SocketPeer>,
     blamed_at: BTreeMap<SocketPeer, Duration>,
+    /// The collector of this node's latest update.
+    collector: Option<SocketPeer>,
 }
 
 impl Relays {
     pub(super) fn new(seed: u64) -> Self {
         let (relays, children, silent, blamed_at) = Default::default();
-        Self { seed, is_current: false, relays, children, silent, blamed_at }
+        Self { seed, is_current: false, relays, children, silent, blamed_at, collector: None }
+    }
+
+    pub(super) fn children(&self) -> &[SocketPeer] {
+        &self.children
+    }
+
+    pub(super) fn note_collector(&mut self, view: &NodeView, collector: SocketPeer) {
+        if self.collector.replace(collector) != Some(collector) {
+            self.blamed_at.insert(collector, view.now);
+            self.invalidate();
+        }
     }
 
     pub(super) fn invalidate(&mut self) {

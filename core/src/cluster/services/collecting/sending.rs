@@ -5,6 +5,9 @@
 //!
 //! Batches have no flow control, so they skip a child that is too slow for them. No single writer is busy
 //! enough to poll that child. The relay therefore polls it, and the child marks its replica of the map.
+//!
+//! If batches wait for most children, the collector's own link is too thin. It must refuse updates before
+//! it skips a child, since the sender of an update that has returned does not repeat it.
 
 use core::mem;
 use core::time::Duration;
@@ -22,6 +25,13 @@ use crate::transport::path::{Bulk, Class};
 /// Anti-entropy then has the rest of that member's link.
 const LONG_QUEUE: usize = 8 << 10;
 const LONG_WAIT: Duration = Duration::from_millis(500);
+
+/// The queues of an overloaded collector. Shorter ones also occur during slow start on a long link.
+const GROWING_QUEUE: usize = LONG_QUEUE / 2;
+const GROWING_WAIT: Duration = Duration::from_millis(200);
+
+/// A round trip that exceeds its minimum by this much shows a queue in the network.
+const QUEUE_DELAY: Duration = Duration::from_millis(10);
 
 pub(super) fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message<SocketPeer>) {
     if let Message::Batch { updates, route } = &mut message
@@ -56,6 +66,23 @@ fn report_skip(cx: &mut Cx<'_>, to: &[SocketPeer], skipped: &Message<SocketPeer>
 pub(super) fn is_silent(cx: &Cx<'_>, member: SocketPeer) -> bool {
     let paths = &cx.transport.paths;
     !paths.is_answering(member) && paths.stats(member).is_some_and(|it| it.sent_packets > 0)
+}
+
+/// Whether batches pile up for several of these children, and most of their paths are congested. If only a
+/// few paths are, the thin links are those of the children.
+pub(super) fn is_overloaded(cx: &Cx<'_>, children: &[SocketPeer]) -> bool {
+    let paths = &cx.transport.paths;
+    let is_growing = |it| paths.is_delayed(it, Class::Plain, GROWING_QUEUE, GROWING_WAIT);
+    let growing = children.iter().filter(|child| is_growing(**child));
+    let congested = children.iter().filter(|child| is_congested(cx, **child));
+    growing.count() > 1 && 2 * congested.count() > children.len()
+}
+
+/// Whether data for the member waits at this node, or in the network.
+fn is_congested(cx: &Cx<'_>, member: SocketPeer) -> bool {
+    let paths = &cx.transport.paths;
+    let stats = paths.stats(member).unwrap_or_default();
+    paths.is_draining(member) || stats.rtt > stats.min_rtt.map(|least| least + QUEUE_DELAY)
 }
 
 fn is_behind(cx: &Cx<'_>, member: SocketPeer) -> bool {
