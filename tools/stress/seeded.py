@@ -195,6 +195,17 @@ BUGS = {
         "true",
         also=Bug("protocols/topics.rs", "self.links[&peer].confirmed < self.version", "false"),
     ),
+    "a-new-publisher-leaves-a-silent-gap": Bug(
+        "protocols/topics/publishing.rs", "link.known == 0 && self.published > 0", "false"
+    ),
+    "a-joiner-reports-a-gap": Bug(
+        "cluster/services/topics.rs", "is_up && !self.has_joined", "false"
+    ),
+    "a-dropping-publisher-waits": Bug(
+        "cluster/services/topics.rs",
+        "self.machine().admits(topic, overflow)",
+        "self.machine().admits(topic, Overflow::Wait)",
+    ),
     "a-gap-is-confirmed": Bug(
         "protocols/topics/publishing.rs", "intact.contains(&number)", "true", search=known(3488)
     ),
@@ -210,6 +221,21 @@ BUGS = {
     ),
     "a-message-overtakes-a-batch": Bug(
         "cluster/services/topics/batching.rs", "self.holders.get(it).copied()", "None"
+    ),
+    "a-message-overtakes-a-write": Bug(
+        "cluster/endpoint/messages.rs", "services.collecting.expedite(cx)", "()"
+    ),
+    "a-write-overtakes-a-draft": Bug(
+        "cluster/endpoint/collecting.rs", "self.view.streams().has_draft()", "false"
+    ),
+    "an-update-lingers-twice": Bug(
+        "protocols/collecting.rs", "self.settings.linger", "Ticks(2 * self.settings.linger.0)"
+    ),
+    "the-last-write-stands-for-all": Bug(
+        "cluster/services/map/receiving/acknowledging.rs",
+        "replica.seen().prefix(writer)",
+        "replica.seen().intervals().filter(|it| it.first().writer == writer)"
+        ".last().map_or(0, |it| it.end())",
     ),
     "a-handler-runs-twice": Bug(
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"

@@ -16,6 +16,7 @@ mod driver;
 mod events;
 mod knowledge;
 mod lifecycle;
+mod lingering;
 mod listing;
 mod network;
 pub(crate) mod process;

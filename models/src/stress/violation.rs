@@ -104,6 +104,8 @@ pub enum Invariant {
     /// Members that form a majority, and reach each other throughout, stay fresh beside a minority
     /// that is paused again and again.
     Starvation,
+    /// An update waits for at most its node's linger, and no confirmed call of that node overtakes it.
+    Linger,
 }
 
 /// An invariant that does not hold.
@@ -173,6 +175,7 @@ impl fmt::Display for Invariant {
             Self::Leave => "an orderly departure is not taken for a crash",
             Self::Majority => "complete seeds leave one majority, and spare running members",
             Self::Starvation => "a majority stays fresh beside starved members",
+            Self::Linger => "an update waits for no longer than its linger, or a confirmed call",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -66,6 +66,11 @@ impl BroadcastOracle {
         self.ledgers[pid].messages.len()
     }
 
+    /// Whether the receiver has delivered a message, or has reported it as missed.
+    pub(crate) fn has_passed(&self, receiver: Pid, sender: Pid, sequence: u64) -> bool {
+        self.ledgers[sender].next.get(&receiver).is_some_and(|next| *next > sequence)
+    }
+
     /// Whether a process has unsent messages, or waits for an outcome.
     pub(crate) fn is_sending(&self, cluster: &Cluster<'_>, pid: Pid) -> bool {
         !cluster.processes[pid].outbox.is_empty() || self.ledgers[pid].open > 0

@@ -21,6 +21,9 @@ use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, Pids, Process, State};
 use crate::stress::violation::{Failure, Verdict, ensure};
 
+/// A confirmation covers all earlier writes of its node. The oracle checks this many of them.
+const EARLIER_WRITES: usize = 64;
+
 #[derive(Default)]
 pub(crate) struct MapOracle {
     history: History,
@@ -68,7 +71,7 @@ impl MapOracle {
     }
 
     /// Whether a process has this write, or a later one of the same key.
-    pub(super) fn has(&self, pid: Pid, version: Version) -> bool {
+    pub(crate) fn has(&self, pid: Pid, version: Version) -> bool {
         self.history.is_covered(version, self.shown(pid))
     }
 
@@ -80,6 +83,12 @@ impl MapOracle {
 
     pub(super) fn write(&self, version: Version) -> &Written {
         &self.history.writes[version]
+    }
+
+    /// Whether a process has unmade writes, or waits for an outcome.
+    pub(crate) fn is_writing(&self, cluster: &Cluster<'_>, pid: Pid) -> bool {
+        !cluster.processes[pid].map.outbox.is_empty()
+            || self.confirming.keys().any(|(writer, _)| *writer == pid)
     }
 
     pub(crate) fn next_version(&self) -> Version {
@@ -260,9 +269,13 @@ impl MapOracle {
         id: WriteId,
         outcome: &Outcome<SocketPeer>,
     ) -> Verdict {
-        let Confirming { version, claim, holders } =
+        let Confirming { version, claim, mut holders } =
             self.confirming.remove(&(pid, id)).expect("a confirmed write has one outcome");
         claim.check(cluster, pid, &format!("write {version}"), &holders, outcome)?;
+        let own = (0..version).rev().filter(|it| self.history.writes[*it].by == pid);
+        let earlier = Vec::from_iter(own.take(EARLIER_WRITES));
+        holders.retain(|holder| earlier.iter().all(|it| self.has(*holder, *it)));
+        claim.check(cluster, pid, &format!("the writes before {version}"), &holders, outcome)?;
         let counter =
             if claim.confirmation.processed { Counter::WriteStored } else { Counter::WriteMet };
         cluster.coverage.add(counter, matches!(outcome, Outcome::Met(_)).into());

@@ -2,16 +2,20 @@
 //!
 //! A subscription is *established* once its node reports that the other members know of it. From
 //! then on, it must yield each message in order, or a *gap report* that counts the missed messages.
+//! The report may lack the count if the subscription is older than its node's contact with the
+//! publisher.
 
 mod publishing;
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
 use rumormill_core::subject::{Pattern, Subject};
 
+pub(crate) use self::publishing::check_overflow;
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
 use crate::stress::scenario::{Reader, TOPICS, Topic};
@@ -31,8 +35,8 @@ pub(crate) struct TopicOracle {
     /// The publications that still wait for their confirmation. Each value holds the topic, the
     /// message's index, and the subscribers that the confirmation must cover.
     confirming: BTreeMap<(Pid, PublicationId), (Topic, usize, Pids)>,
-    /// The processes that an operator has removed with `forget`. Messages from or to them may be
-    /// lost without a gap report.
+    /// The processes that an operator has removed with `forget`. Gaps in the messages from or to
+    /// them may be of unknown size.
     forgotten: Pids,
     /// The processes that have warned that their publications may be lost.
     warned: Pids,
@@ -53,6 +57,11 @@ struct Subscription {
     topics: Vec<Topic>,
     reader: Reader,
     is_established: bool,
+    /// The members that the node has listed as live when the subscription began. Before the node
+    /// has joined, these are all that it has listed so far.
+    acquainted: Pids,
+    /// The members that were unaware of the subscription when it became established.
+    unaware: Pids,
     has_ended: bool,
     /// Whether the subscription has ever paused a publisher.
     has_paused: bool,
@@ -66,9 +75,11 @@ struct Stream {
     /// The lowest index that may be delivered next. It starts at the first message published after
     /// the subscription began, and advances with each delivery.
     earliest: usize,
-    /// The index of the first message that the subscription must get; `None` while no message is
-    /// guaranteed to reach it.
+    /// The index of the first message that the subscription must get or report; `None` while no
+    /// message is guaranteed to reach it.
     first_owed: Option<usize>,
+    /// Whether the publisher has certainly known of the subscription.
+    is_known: bool,
     /// The number of messages reported as missed since the last delivery.
     accounted: usize,
     /// The index of the next message; `None` until the first delivery.
@@ -82,11 +93,23 @@ impl Stream {
         let has_all = |first| self.accounted >= published - first;
         self.next.map_or(self.first_owed.is_none_or(has_all), |next| next == published)
     }
+
+    /// Records a gap of unknown size. It may stand for any of the messages published so far.
+    fn on_unknown_gap(&mut self, published: usize) {
+        self.earliest += mem::take(&mut self.accounted);
+        self.first_owed = self.first_owed.map(|_| published);
+        self.next = None;
+    }
 }
 
 fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
     let topic = TOPICS.into_iter().find(|topic| subject == topic);
     topic.ok_or_else(|| (Invariant::Topics, format!("no node has published to {subject}")))
+}
+
+/// The processes that a process lists as live.
+fn acquaintances(cluster: &Cluster<'_>, pid: Pid) -> impl Iterator<Item = Pid> {
+    (0..cluster.processes.len()).filter(move |other| cluster.lists(pid, *other))
 }
 
 fn mark(topic: Topic) -> Vec<u8> {
@@ -111,8 +134,13 @@ impl TopicOracle {
         self.subscriptions.iter().filter(move |it| it.topics.contains(&topic))
     }
 
-    /// Whether the delivery guarantees apply between two processes. They end once an operator has
-    /// told the cluster to forget either process.
+    /// Whether a process has unsent publications, or waits for an outcome.
+    pub(crate) fn is_publishing(&self, cluster: &Cluster<'_>, pid: Pid) -> bool {
+        cluster.processes[pid].topics.is_publishing()
+            || self.confirming.keys().any(|(publisher, _)| *publisher == pid)
+    }
+
+    /// Whether an operator has told the cluster to forget neither of two processes.
     fn are_linked(&self, pids: [Pid; 2]) -> bool {
         !pids.iter().any(|pid| self.forgotten.contains(pid))
     }
@@ -124,6 +152,7 @@ impl TopicOracle {
 
     pub(crate) fn on_subscribe(
         &mut self,
+        cluster: &Cluster<'_>,
         pid: Pid,
         id: SubscriptionId,
         pattern: &str,
@@ -142,6 +171,8 @@ impl TopicOracle {
             topics,
             reader,
             is_established: false,
+            acquainted: acquaintances(cluster, pid).collect(),
+            unaware: Pids::new(),
             has_ended: false,
             has_paused: false,
         });
@@ -150,10 +181,17 @@ impl TopicOracle {
     /// Records whether a subscription has become established, or has paused a publisher. Called
     /// each time that the application polls it.
     pub(crate) fn on_poll(&mut self, cluster: &Cluster<'_>, index: usize) {
-        let Subscription { pid, id, is_established, has_paused, .. } =
-            &mut self.subscriptions[index];
-        *has_paused |= cluster.processes[*pid].endpoint.is_behind(*id);
-        *is_established = *is_established || cluster.processes[*pid].endpoint.is_established(*id);
+        let it = &mut self.subscriptions[index];
+        let Process { endpoint, was_ready, .. } = &cluster.processes[it.pid];
+        it.has_paused |= endpoint.is_behind(it.id);
+        if !was_ready {
+            it.acquainted.extend(acquaintances(cluster, it.pid));
+        }
+        if !it.is_established && endpoint.is_established(it.id) {
+            let unaware = endpoint.unaware_of(it.id).into_iter();
+            it.unaware = unaware.filter_map(|member| cluster.pid(member.id()).ok()).collect();
+            it.is_established = true;
+        }
     }
 
     pub(crate) fn on_unsubscribe(&mut self, index: usize) {
@@ -193,15 +231,32 @@ impl TopicOracle {
                     lagged,
                 )?;
             }
-            _ => {
-                let name = &cluster.processes[self.subscriptions[index].pid].name;
-                ensure!(
-                    !self.forgotten.is_empty(),
-                    Topics,
-                    "{name} reports a gap without its topic"
-                );
+            Delivery::Missed { from, .. } => {
+                self.check_unknown_gap(cluster, index, cluster.pid(from.id())?)?;
+            }
+            _ => unreachable!("there is no other kind of delivery"),
+        }
+        Ok(())
+    }
+
+    /// Checks a gap without a topic. It needs a publisher that has published before, and that the
+    /// subscriber has met late, or has forgotten.
+    fn check_unknown_gap(&mut self, cluster: &Cluster<'_>, index: usize, from: Pid) -> Verdict {
+        let it = &self.subscriptions[index];
+        let has_published = self.published.keys().any(|(publisher, _)| *publisher == from);
+        let is_stranger = !it.acquainted.contains(&from) || !self.are_linked([it.pid, from]);
+        let [name, publisher] = [it.pid, from].map(|pid| &cluster.processes[pid].name);
+        ensure!(
+            has_published && is_stranger,
+            Topics,
+            "{name} reports a gap of {publisher} without its topic"
+        );
+        for (key, stream) in &mut self.subscriptions[index].streams {
+            if key.0 == from {
+                stream.on_unknown_gap(self.published.get(key).map_or(0, Vec::len));
             }
         }
+        cluster.coverage.count(Counter::UnknownGaps);
         Ok(())
     }
 
@@ -213,7 +268,6 @@ impl TopicOracle {
         payload: &Bytes,
     ) -> Verdict {
         let (pid, (from, topic)) = (self.subscriptions[subscription].pid, key);
-        let is_linked = self.are_linked([pid, from]);
         let Self { subscriptions, published, .. } = self;
         let (it, name, from) = (
             &mut subscriptions[subscription],
@@ -233,9 +287,8 @@ impl TopicOracle {
         message.into_iter().for_each(|message| _ = message.readers.insert(pid));
 
         let stream = it.streams.entry(key).or_default();
-        let first = stream.earliest + if is_linked { stream.accounted } else { 0 };
+        let first = stream.earliest + stream.accounted;
         let allowed = match stream.next {
-            _ if !is_linked => first..=usize::MAX,
             Some(next) => next..=next,
             None => first..=stream.first_owed.map_or(usize::MAX, |owed| owed + stream.accounted),
         };
@@ -291,9 +344,6 @@ impl TopicOracle {
         lagged: bool,
     ) -> Verdict {
         let (pid, (from, topic)) = (self.subscriptions[subscription].pid, key);
-        if !self.are_linked([pid, from]) {
-            return Ok(());
-        }
         let Self { subscriptions, published, .. } = self;
         let (it, name, from) = (
             &mut subscriptions[subscription],
@@ -385,12 +435,12 @@ impl TopicOracle {
                 return Some(format!("a subscription of {name} is not known to all"));
             }
             let is_lacking = |(key, stream): &(&(Pid, Topic), &Stream)| {
-                let has_flushed = cluster.unreachable_until.is_zero()
+                let has_flushed = stream.is_known
+                    && cluster.unreachable_until.is_zero()
                     && !cluster.may_lock_out
                     && cluster.processes[key.0].endpoint.poll_timeout().is_none()
                     && !self.warned.contains(&key.0);
                 (is_running(key.0) || has_flushed)
-                    && self.are_linked([it.pid, key.0])
                     && !stream.is_complete(self.published.get(key).map_or(0, Vec::len))
             };
             let ((from, topic), _) = it.streams.iter().find(is_lacking)?;

@@ -10,7 +10,8 @@
 //! 4. All replicas of the map are equal, and exchange only digests. Repairing one missed write
 //!    takes little traffic.
 //! 5. No node marks its answers as stale.
-//! 6. A hosted (user-defined) protocol satisfies its liveness properties.
+//! 6. Updates that [linger](super::lingering) arrive in time.
+//! 7. A hosted (user-defined) protocol satisfies its liveness properties.
 
 use std::time::Duration;
 
@@ -107,7 +108,8 @@ impl ClusterSim<'_> {
         }
         self.settle_placement(limit)?;
         self.converge(limit)?;
-        self.wait_for_freshness(limit)
+        self.wait_for_freshness(limit)?;
+        self.try_lingering(limit)
     }
 
     /// Lets node 0 forget the failed members, as the manual advises an operator to do.
@@ -137,7 +139,7 @@ impl ClusterSim<'_> {
         Ok(())
     }
 
-    fn wait_for_recovery(&mut self, limit: Duration) -> Verdict {
+    pub(super) fn wait_for_recovery(&mut self, limit: Duration) -> Verdict {
         let end = self.cluster.now + limit;
         loop {
             self.run_until(self.cluster.now + self.cluster.scenario.config.probe_interval())?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::Outcome;
-use rumormill_core::cluster::topics::PublicationId;
+use rumormill_core::cluster::topics::{Overflow, PublicationId};
 
 use super::{Published, TopicOracle, mark};
 use crate::stress::coverage::Counter;
@@ -62,14 +62,16 @@ impl TopicOracle {
         Ok(())
     }
 
-    /// Returns the subscribers that must receive a publisher's next message. If `index` is given,
-    /// also records that they must receive all messages from that index on.
-    ///
-    /// An established subscription qualifies in either of these cases:
+    /// Returns the subscribers of which a publisher must know. An established subscription qualifies
+    /// in either of these cases:
     ///
     /// - The subscriber reports that the publisher knows of the subscription.
     /// - No member has ever been unreachable, and the publisher must know of the subscribing
     ///   member.
+    ///
+    /// If `index` is given, also records which subscriptions must get or report all messages from
+    /// that index on. These include the subscriptions of which the publisher does not know, unless
+    /// they have named it as unaware.
     fn owe(
         &mut self,
         cluster: &Cluster<'_>,
@@ -90,16 +92,15 @@ impl TopicOracle {
                     && subscriber.endpoint.unaware_of(it.id).iter().all(|member| member.id() != id)
             };
             let is_listed = || is_sound && cluster.audiences.of(publisher).contains(&it.pid);
-            if it.is_established
-                && !it.has_ended
-                && subscriber.state == State::Running
-                && !forgotten.contains(&it.pid)
-                && !forgotten.contains(&publisher)
-                && (stream.first_owed.is_some() || is_listed() || is_aware())
-            {
-                stream.first_owed = stream.first_owed.or(index);
-                owed.insert(it.pid);
+            if !it.is_established || it.has_ended || subscriber.state != State::Running {
+                continue;
             }
+            let is_linked = !forgotten.contains(&it.pid) && !forgotten.contains(&publisher);
+            stream.is_known = is_linked && (stream.is_known || is_listed() || is_aware());
+            if stream.is_known || !it.unaware.contains(&publisher) {
+                stream.first_owed = stream.first_owed.or(index);
+            }
+            owed.extend(stream.is_known.then_some(it.pid));
         }
         owed
     }
@@ -163,6 +164,22 @@ impl TopicOracle {
         }
         Ok(())
     }
+}
+
+/// Checks that a publisher which is blocked has chosen to wait.
+pub(crate) fn check_overflow(
+    cluster: &Cluster<'_>,
+    pid: Pid,
+    topic: Topic,
+    overflow: Overflow,
+) -> Verdict {
+    ensure!(
+        overflow == Overflow::Wait,
+        Progress,
+        "{} has to wait with a message to {topic} that may be dropped",
+        cluster.processes[pid].name
+    );
+    Ok(())
 }
 
 fn counts_all(confirmation: Confirmation) -> bool {

@@ -8,7 +8,7 @@ use rumormill_core::cluster::topics::{Overflow, SubscriptionId};
 
 use super::{TIMEOUT, requirement};
 use crate::stress::coverage::Counter;
-use crate::stress::oracles::topics::TopicOracle;
+use crate::stress::oracles::topics::{TopicOracle, check_overflow};
 use crate::stress::scenario::{Burst, Reader, TOPICS, Topic};
 use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, State};
@@ -66,7 +66,7 @@ pub(crate) fn subscribe(
     let id = node.subscribe_with(now, pattern, overflow(drops)).expect("it runs");
     let reads_at = if reader == Reader::Stopped { Duration::MAX } else { cluster.now };
     process.topics.subscriptions.push_back(Subscription { id, index, reader, reads_at });
-    oracle.on_subscribe(pid, id, pattern, reader);
+    oracle.on_subscribe(cluster, pid, id, pattern, reader);
     cluster.wake(pid, cluster.now);
 }
 
@@ -176,6 +176,9 @@ fn try_publish(
             .map(Some),
         None => node.publish_with(now, topic, payload.clone(), overflow).map(|_| None),
     };
+    if result == Err(ServiceError::Blocked) && burst.confirmation.is_none() {
+        check_overflow(cluster, pid, topic, overflow)?;
+    }
     if result == Err(ServiceError::NoSubscribers) {
         oracle.check_no_subscribers(cluster, (pid, topic), burst.confirmation)?;
     }
