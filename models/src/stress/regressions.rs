@@ -135,6 +135,13 @@ fn a_lagging_replica_does_not_wait_for_answers_that_it_ignores() {
     assert_lags(&Scenario { seed: 7799, latency: FAR, driver: Style::Adapter, ..scenario });
 }
 
+/// The relay of a zone has a slow uplink, and its children get old and new writes equally late.
+#[test]
+fn a_replica_seeks_a_source_as_soon_as_a_due_write_is_missing() {
+    let scenario = degraded(16, (15, [100, 5000, 100]), (6500, 3, uplink(100)));
+    assert_lags(&Scenario { seed: 50, latency: FAR, ..scenario });
+}
+
 fn assert_lags(scenario: &Scenario) {
     assert!(count(scenario, "replicas that began to lag") > 0);
 }
