@@ -249,6 +249,11 @@ impl<P: Peer> Membership<P> {
         self.exchange.is_complete && self.exchange.copying.is_none()
     }
 
+    /// The source and the offset of the page that a copy in progress awaits.
+    pub(crate) fn awaited_page(&self) -> Option<(P, u32)> {
+        self.exchange.copying.map(|it| (it.from, it.at))
+    }
+
     /// Whether others see this node at another address ([`Notice::SeenElsewhere`]), and no member
     /// has pinged it since.
     #[must_use]
@@ -352,6 +357,13 @@ impl<P: Peer> Membership<P> {
         if is_downgraded && page.is_none() {
             self.ask_to_refute(context, record.peer);
         }
+    }
+
+    /// Whether this node pings a member on behalf of others. That includes a failed member. Without
+    /// NACKs, the last node to list it as live would seem slow to itself, and could never confirm
+    /// its suspicion.
+    fn relays_to(&self, peer: &P) -> bool {
+        self.members.get(peer).is_some_and(|it| it.state != State::Left)
     }
 
     fn receive_answer(&mut self, context: &mut Context<'_, P, Self>, from: P, number: u16) {
@@ -574,7 +586,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 self.send(context, Kind::Ack { number, prober: None }, prober, Vec::new());
             }
             Kind::Ack { number, prober: None } => self.receive_answer(context, from, number),
-            Kind::Relay { number, to } if self.members.is_live(&to) && to != me => {
+            Kind::Relay { number, to } if self.relays_to(&to) && to != me => {
                 let ping = Kind::Ping { number, prober: Some(from) };
                 self.send(context, ping, to, Vec::new());
                 self.send(context, Kind::Nack { number }, from, Vec::new());

@@ -47,6 +47,12 @@ fn owners_follow_a_change_of_the_list_that_has_no_notice() {
     assert!(count(&scenario, "lists whose owners were judged") > 1);
 }
 
+/// The starved members of this seed refresh their lists before they stop again.
+#[test]
+fn nobody_copies_the_list_of_a_member_that_has_only_just_returned() {
+    assert!(count(&Scenario::draw(1496), "majorities checked beside starved members") > 0);
+}
+
 /// The subscriber's acknowledgements must not wait behind its own publications for the stall timeout.
 #[test]
 fn a_subscriber_with_a_busy_uplink_is_not_skipped() {

@@ -5,9 +5,10 @@
 //! confirmations. Most copies only update existing entries, so they leave the list as complete as
 //! it was.
 //!
-//! If the number of live members grows during a copy, or in the step that starts it, two clusters
+//! If the number of live members grows with a page, or in the step that starts a copy, two clusters
 //! may be merging. The remaining pages may then hold many more members, so the list counts as
-//! incomplete until the copy ends.
+//! incomplete until the copy ends. A member that appears between two pages says nothing about the
+//! list that is being copied.
 
 use crate::SocketPeer;
 use crate::protocols::membership::Membership;
@@ -16,21 +17,24 @@ use crate::protocols::membership::Membership;
 pub(super) struct Completeness {
     /// The number of live members at the latest observation, if the list counted as complete.
     size: Option<u32>,
+    /// The page that the node awaited at the latest observation.
+    page: Option<(SocketPeer, u32)>,
 }
 
 impl Completeness {
     /// Returns whether `list` counts as complete. Call this after each change of the list.
     pub(super) fn observe(&mut self, list: &Membership<SocketPeer>, has_joined: bool) -> bool {
-        let has_not_grown = self.size.is_some_and(|size| list.size() <= size);
-        let is_complete = list.is_complete() || has_joined && has_not_grown;
+        let is_between_pages = self.page.is_some() && self.page == list.awaited_page();
+        let stays_complete = self.size.is_some_and(|size| list.size() <= size || is_between_pages);
+        let is_complete = list.is_complete() || has_joined && stays_complete;
         self.size = is_complete.then_some(list.size());
+        self.page = list.awaited_page();
         is_complete
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::Event;
     use crate::cluster::config::TICK;
     use crate::cluster::confirm::check_list;
     use crate::cluster::testing::{Fixture, peer};
@@ -38,6 +42,7 @@ mod tests {
     use crate::driver::Host;
     use crate::protocols::membership::{self, Kind, Record, State};
     use crate::stacks::provider::Message::List;
+    use crate::{Event, SocketPeer};
 
     const FIRST_PAGE: (u32, u32) = (0, 1);
     const SECOND_PAGE: (u32, u32) = (1, 2);
@@ -45,12 +50,16 @@ mod tests {
 
     /// Delivers a page of node 2's list, which holds `member`.
     fn receive(fixture: &mut Fixture, (at, next): (u32, u32), member: u16, state: State) {
+        deliver(fixture, Kind::Piece { at, next }, member, state);
+        assert_eq!(fixture.view.list().expect("it is a member").is_complete(), next == 0);
+    }
+
+    fn deliver(fixture: &mut Fixture, kind: Kind<SocketPeer>, member: u16, state: State) {
         let records = [Record::new(peer(member), 1, state)].into();
-        let page = membership::Message { kind: Kind::Piece { at, next }, digest: 1, records };
-        let event = Event::Message { from: peer(2), message: Message::Neighbors(List(page)) };
+        let message = membership::Message { kind, digest: 1, records };
+        let event = Event::Message { from: peer(2), message: Message::Neighbors(List(message)) };
         let Fixture { view, lifecycle, transport, .. } = fixture;
         Host::new(TICK, 0).step(view.now, &mut view.node, event).for_each(drop);
-        assert_eq!(view.list().expect("it is a member").is_complete(), next == 0);
         lifecycle.observe(view, transport);
     }
 
@@ -76,6 +85,15 @@ mod tests {
         assert_eq!(may_confirm(&mut fixture), Err(SendError::NotJoined));
         receive(&mut fixture, LAST_PAGE, 5, State::Alive);
         assert_eq!(may_confirm(&mut fixture), Ok(()));
+    }
+
+    #[test]
+    fn a_member_that_appears_between_two_pages_leaves_the_node_fresh() {
+        let mut fixture = Fixture::joined(1, &[2, 3]);
+        receive(&mut fixture, FIRST_PAGE, 3, State::Alive);
+        deliver(&mut fixture, Kind::News, 4, State::Alive);
+        assert_eq!(fixture.view.list().map(|it| it.size()), Some(4));
+        assert_eq!(fixture.cx().lifecycle.freshness(), Ok(()));
     }
 
     #[test]

@@ -33,6 +33,9 @@ const UNANSWERED_INTERVALS: u32 = 3;
 /// interval. It allows for a busy host pausing the process.
 const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
 
+/// The probe intervals in which gossip tells all members that a resumed node is alive.
+const RETURN_INTERVALS: u32 = 5;
+
 /// Why a node does not reach its cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -195,6 +198,13 @@ impl Connectivity {
 }
 
 impl LifecycleView<'_> {
+    /// Whether the node has resumed so recently that members may still list it as failed.
+    pub(super) fn is_returning(self) -> bool {
+        let Connectivity { resumed, pause, .. } = *self.connectivity;
+        let returned_at = resumed + self.view.config.probe_interval() * RETURN_INTERVALS;
+        self.has_resumed() || !pause.is_zero() && self.view.now < returned_at
+    }
+
     /// The [readiness](Self::readiness) for the application, which tells a long pause from a silent
     /// network. A short pause leaves the node ready, since busy hosts often cause one.
     pub(crate) fn reported_readiness(self) -> Result<(), NotReady> {

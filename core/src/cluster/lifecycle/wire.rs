@@ -186,13 +186,13 @@ impl LifecycleView<'_> {
         }
     }
 
-    /// Keeps the members from copying the list of a node that has just resumed. That list is
-    /// outdated, and the node may stop again during the copy. A page keeps its digest, since a
+    /// Keeps the members from copying the list of a node that has recently resumed. That list holds
+    /// nothing new, and the node may stop again during the copy. A page keeps its digest, since a
     /// digest of 0 would mark the list as incomplete.
     pub(crate) fn withhold_digest(self, message: &mut cluster::Message) {
         if let Neighbors(List(message)) = message
             && !matches!(message.kind, Kind::Piece { .. })
-            && self.has_resumed()
+            && self.is_returning()
         {
             message.digest = 0;
         }
