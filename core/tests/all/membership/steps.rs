@@ -132,6 +132,20 @@ fn a_ping_is_relayed_and_its_answer_returned() {
 }
 
 #[test]
+fn a_ping_is_relayed_to_a_failed_member_but_not_to_a_departed_one() {
+    let relay = || Message { kind: Kind::Relay { number: 9, to: 2 }, ..news([]) };
+    let mut machine = member([1, 2]);
+    fail(&mut machine, 2);
+    let effects = machine.receive(1, relay());
+    let kinds = Vec::from_iter(sent(&effects).into_iter().map(|(to, it)| (to, it.kind)));
+    let ping = (vec![2], Kind::Ping { number: 9, prober: Some(1) });
+    assert_eq!(kinds, [ping, (vec![1], Kind::Nack { number: 9 })]);
+
+    machine.receive(1, news([Record::new(2, 1, State::Left)]));
+    assert!(sent(&machine.receive(1, relay())).is_empty());
+}
+
+#[test]
 fn a_full_list_reports_once_in_a_period_what_it_turns_away() {
     let mut machine = member([1]);
     let invented =
