@@ -33,7 +33,8 @@ const CHANGES: &str = "a trace of an earlier release differs where the node has 
     announces unchanged tags at once, accepts the messages of a node with a slightly different --max-datagram, raises \
     its credit on slow links, and names recent streams in every digest. Unlike 0.1.0, in an overlay it sends a search \
     to a seed that has not answered only if the other neighbours are too few. Unlike 0.1.1, it counts how often the \
-    walk of a search returns. Unlike 0.1.2, it asks a member that a copied list reports as suspected or failed";
+    walk of a search returns. Unlike 0.1.2, it asks a member that a copied list reports as suspected or failed. \
+    Unlike 0.1.6, it relays a probe to a member that it has declared failed";
 
 #[derive(Serialize)]
 struct Report {
