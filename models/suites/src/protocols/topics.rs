@@ -108,12 +108,12 @@ pub(super) fn suites() -> Vec<Suite> {
             forgotten::<Seeded>,
             &[
                 ("keeps_a_forgotten_link", FORGOTTEN),
-                ("matches_a_gap_by_its_topic", NOTICED),
+                ("reports_no_gap_of_a_new_link", NOTICED),
                 ("numbers_a_new_link_from_zero", NOTICED),
             ],
         ),
         Suite::new("topics-relearned-2", relearned_about, relearned::<Machine>)
-            .with_bugs(relearned::<Seeded>, &[("reports_no_gap_of_a_new_link", REPORTED)]),
+            .with_bugs(relearned::<Seeded>, &[("overlooks_that_it_was_forgotten", REPORTED)]),
         Suite::new("topics-draining-2", draining_about, draining::<Machine>)
             .with_bugs(draining::<Seeded>, &[("takes_progress_for_an_answer", PATIENT)]),
         Suite::new("topics-working-2", working_about, working::<Machine>)

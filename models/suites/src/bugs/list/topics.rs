@@ -130,15 +130,15 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "self.links.get(&peer).cloned()",
     },
     Bug {
-        name: "reports_no_gap_of_a_new_link",
+        name: "overlooks_that_it_was_forgotten",
         thought: "a link is new only to a subscriber that has just joined",
         file: TOPICS,
         right: "link.predating = self.version;",
         wrong: "",
     },
     Bug {
-        name: "matches_a_gap_by_its_topic",
-        thought: "every gap has a topic",
+        name: "reports_no_gap_of_a_new_link",
+        thought: "even the gap of a new link has a topic",
         file: SUBSCRIBING,
         right: "self.local.entries().iter().for_each(|(_, id)| queue(id))",
         wrong: "()",

@@ -252,12 +252,19 @@ fn compare<X: Protocol<ModelPeer>>(
 
 /// Whether the subscription has seen each topic's messages in order, with every gap reported. If
 /// `is_later` is set, the subscription was opened late and may start at any message.
+///
+/// A gap without a topic may only come first, and only if a matching message was published before
+/// the publisher knew of the subscription.
 fn is_in_order<X: Protocol<ModelPeer>>(
     at: &At<'_, X>,
     subscription: &Subscription,
     is_later: bool,
 ) -> bool {
-    subscription.yielded.iter().all(|(topic, _)| {
+    let mut published = node(at, 0).script.published.iter();
+    let was_unknown =
+        published.any(|(topic, is_known)| !is_known && subscription.pattern.matches(topic));
+    let yielded = subscription.yielded.iter();
+    yielded.skip_while(|(topic, _)| was_unknown && topic.is_none()).all(|(topic, _)| {
         let Some(topic) = topic else { return false };
         let (published, yielded) = compare(at, subscription, topic);
         let agrees = |run: &[usize]| {
