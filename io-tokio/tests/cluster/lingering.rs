@@ -10,7 +10,7 @@ enum Update {
     Put,
     Delete,
     Broadcast,
-    /// The last of several broadcasts, which waits for its segment to fill.
+    /// The last of so many broadcasts that it waits for its segment to fill. They stay within the quota.
     Burst,
 }
 
@@ -68,7 +68,7 @@ async fn lacking(nodes: &[Cluster], sender: &Cluster, update: Update, call: Call
         Update::Delete => sender.map().delete("key").await?,
         Update::Broadcast => _ = sender.broadcast("new").await?,
         Update::Burst => {
-            for payload in ["old"; 20].into_iter().chain(["new"]) {
+            for payload in ["old"; 80].into_iter().chain(["new"]) {
                 sender.broadcast(payload).await?;
             }
         }

@@ -83,15 +83,14 @@ async fn a_pause_within_the_stall_timeout_causes_no_gap() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lone_founder_learns_what_it_has_missed_of_the_cluster_that_finds_it() -> Result {
+async fn a_lone_founder_learns_what_it_has_missed_of_the_cluster_that_it_joins() -> Result {
     let network = MemoryNetwork::new(1);
-    let [seed, other] = cluster(&network).await?;
+    let [seed] = cluster(&network).await?;
+    let publisher = publisher(&network, &seed, 1).await?;
     let founder = node(&network).name("founder").join().await?;
     let mut subscription = founder.subscribe("a").await?;
-    let _publisher = publisher(&network, &seed, 1).await?;
-    let seeds = [founder.address(), other.address()];
-    let _bridge = node(&network).name("bridge").seeds(seeds).join().await?;
-    until(|| founder.members().len() == 5).await;
+    publisher.publish("a", "unseen").await?;
+    founder.set_seeds([seed.address().to_string().parse()?])?;
     assert_eq!(next(&mut subscription).await, GAP);
     Ok(())
 }
