@@ -63,7 +63,8 @@ impl Cluster {
     ///
     /// **Every message published after this call returns is yielded, or reported as missed.** The
     /// exception is messages from the members that were [unaware](Subscription::unaware) of the
-    /// subscription at that time, until they learn of it.
+    /// subscription at that time, until they learn of it. A publisher also reports no gap if it crashes,
+    /// or leaves while this node counts as failed.
     ///
     /// Publishers of matching topics wait while 1 MiB is unread. If other subscribers keep up, a publisher first lets
     /// this subscriber fall behind by the [lag allowance](super::Config::lag_allowance).

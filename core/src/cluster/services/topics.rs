@@ -647,7 +647,7 @@ impl Service for TopicsService {
     }
 
     fn is_flushed(&self, _: LifecycleView<'_>) -> bool {
-        self.batches.is_empty() && self.machine().lagging().next().is_none()
+        self.batches.is_empty() && self.machine().unflushed().is_empty()
     }
 
     fn is_draining(&self, LifecycleView { view, machine, .. }: LifecycleView<'_>) -> bool {
@@ -656,7 +656,7 @@ impl Service for TopicsService {
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.end_batches(cx, |_| true);
-        for id in self.protocol.machine.lagging().filter(|_| after_flush) {
+        for id in self.protocol.machine.unflushed().into_iter().filter(|_| after_flush) {
             self.unflushed.push(cx.view.describe(id));
             cx.events.warn(Warning::UnconfirmedPublications(cx.view.describe(id)));
         }

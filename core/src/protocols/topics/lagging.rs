@@ -19,6 +19,7 @@
 //! [`allowance`](super::allowance) implements line 2.
 //! Members that lag by the same amount, such as those in a distant zone, still share a relay tree.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::mem;
 
@@ -34,6 +35,14 @@ impl<P: Peer> Topics<P> {
     pub fn lagging(&self) -> impl Iterator<Item = P> {
         let is_owed = |peer, link: &Link| !link.outbox.is_empty() || self.backlogs.contains(peer);
         self.links.iter().filter(move |(peer, it)| it.is_up && is_owed(**peer, it)).map(|it| *it.0)
+    }
+
+    /// The members for which a flush waits: the [lagging](Self::lagging) ones, and those whose first
+    /// table has not arrived. Such a table may show that the member has missed publications.
+    pub(crate) fn unflushed(&self) -> BTreeSet<P> {
+        let is_unknown = |link: &Link| link.is_up && link.known == 0 && !link.is_current();
+        let unknown = self.links.iter().filter(|(_, link)| self.published > 0 && is_unknown(link));
+        self.lagging().chain(unknown.map(|(peer, _)| *peer)).collect()
     }
 
     /// Whether this lagging member misses what is published now.

@@ -112,3 +112,25 @@ async fn a_node_that_joins_a_busy_publisher_reports_no_gap() -> Result {
     }
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_short_lived_publisher_tells_a_silent_subscriber_of_the_gap_or_reports_it() -> Result {
+    for (patience, is_told) in [(secs(10), true), (millis(100), false)] {
+        let network = MemoryNetwork::new(1);
+        let [seed, _other, subscriber] = cluster(&network).await?;
+        let mut subscription = subscriber.subscribe("a").await?;
+        let publisher = node(&network).name("new").seed(seed.address()).start().await?;
+        network.block(publisher.address(), subscriber.address());
+        network.block(subscriber.address(), publisher.address());
+        until(|| publisher.readiness().is_ok()).await;
+        publisher.publish("a", "0").await?;
+        let heal = async {
+            sleep(secs(3)).await;
+            network.heal();
+        };
+        tokio::join!(publisher.leave_within(patience), heal).0?;
+        assert_eq!(publisher.unflushed().is_none(), is_told);
+        assert_eq!(drain(&mut subscription).await.contains(&GAP.into()), is_told);
+    }
+    Ok(())
+}
