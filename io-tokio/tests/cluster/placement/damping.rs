@@ -121,7 +121,10 @@ async fn a_damped_member_serves_when_too_few_others_do() -> Result {
     fail_last(&network, &nodes).await?;
     fail_last(&network, &nodes).await?;
     assert_eq!(damped(&nodes[0]), ["n3"]);
-    nodes[..3].iter().try_for_each(|it| logs(it).set_weight(0))?;
+    nodes[..2].iter().try_for_each(|it| logs(it).set_weight(0))?;
+    sleep(secs(5)).await;
+    assert_eq!(weights(&nodes[0]), [0, 0, 1, 0]);
+    logs(&nodes[2]).set_weight(0)?;
     sleep(secs(5)).await;
     assert_eq!(status(&nodes[3]).held, SHARDS);
     Ok(())

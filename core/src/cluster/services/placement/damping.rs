@@ -94,9 +94,9 @@ impl Damping {
         true
     }
 
-    /// Records how many of the `live` participants are other members that announce a weight above 0.
-    pub(super) fn on_takers(&mut self, takers: usize, live: usize) {
-        self.is_needed |= 2 * takers < live;
+    /// Records how many other participants announce a weight above 0, and how many are damped.
+    pub(super) fn on_others(&mut self, takers: usize, damped: usize) {
+        self.is_needed |= takers <= damped;
     }
 
     fn earned_hold(&self) -> Duration {
@@ -167,10 +167,10 @@ mod tests {
         let mut damping = undamped();
         fail(&mut damping, 10);
         fail(&mut damping, 20);
-        damping.on_takers(2, 4);
+        damping.on_others(2, 1);
         assert_eq!(hold_at(&mut damping, 21), Some(60));
-        damping.on_takers(1, 4);
-        damping.on_takers(3, 4);
+        damping.on_others(1, 1);
+        damping.on_others(3, 0);
         assert_eq!(hold_at(&mut damping, 22), None);
         pause(&mut damping, 23);
         assert_eq!(hold_at(&mut damping, 23), Some(60));

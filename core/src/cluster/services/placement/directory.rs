@@ -142,6 +142,12 @@ impl Participants {
         self.members.values().filter(|(member, _)| member.is_live())
     }
 
+    /// The live participants that announce a weight above 0.
+    pub(super) fn undamped_takers(&self) -> impl Iterator<Item = SocketPeer> {
+        let takers = self.live().filter(|(_, weight)| *weight > 0);
+        takers.map(|(member, _)| member.id()).filter(|id| !self.damped.contains(id))
+    }
+
     /// A hash of all inputs that determine the primary owner of each shard. It is part of the wire
     /// format.
     pub(super) fn fingerprint(&self) -> u64 {

@@ -132,8 +132,8 @@ pub enum Problem {
     /// This node has repeatedly been declared failed, and announces the weight 0 until it has run
     /// for this long without an outage.
     #[error(
-        "takes no shards here until this node has run for {0:?} without an outage, since it was declared failed \
-         repeatedly; check its host and its links"
+        "has damped this node, which was declared failed repeatedly; the node takes no shards until it has run \
+         for {0:?} without being paused or cut off; check its host and its links"
     )]
     Damped(Duration),
     /// This node announces its own weight again. Either it has run long enough without an outage,

@@ -211,11 +211,10 @@ impl Server {
     ) {
         self.is_stale = false;
         let me = cx.view.id();
-        let takers = participants.live().filter(|(_, weight)| *weight > 0);
-        self.has_taker = takers.clone().next().is_some();
-        let ids = takers.map(|(member, _)| member.id());
-        let other_takers = ids.filter(|id| *id != me && !participants.damped.contains(id)).count();
-        self.damping.on_takers(other_takers, participants.live().count());
+        self.has_taker = participants.live().any(|(_, weight)| *weight > 0);
+        let other_takers = participants.undamped_takers().filter(|id| *id != me).count();
+        let other_damped = participants.damped.iter().filter(|id| **id != me).count();
+        self.damping.on_others(other_takers, other_damped);
         // A leaving node refuses calls if no other member can take its shards. The calls would
         // delay its departure, and would only change states that are about to be lost.
         queries.divert(&self.handler, self.has_taker || !cx.lifecycle.is_leaving());
