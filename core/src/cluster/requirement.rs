@@ -34,8 +34,8 @@ impl Recipients {
         Self::default()
     }
 
-    /// The members that are alive or suspected. During a partition this covers only the sender's
-    /// side, so a node that sees no majority [refuses](super::Uncertainty::NoMajority) to send.
+    /// The members that are alive or suspected when the call begins. During a partition this covers only the
+    /// sender's side, so a node that sees no majority [refuses](super::Uncertainty::NoMajority) to send.
     pub fn live() -> Self {
         Self { only_live: true, ..Self::default() }
     }

@@ -35,7 +35,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .route("/ready", get(ready))
         .route("/metrics", get(metrics))
         .with_state(cluster.clone());
-    let stop = async move { _ = terminate.recv().await };
+    let stop = async move {
+        tokio::select! { _ = terminate.recv() => (), _ = tokio::signal::ctrl_c() => () }
+    };
     // The open requests still need the node, so it leaves only after they have ended.
     axum::serve(listener, routes).with_graceful_shutdown(stop).await?;
     Ok(cluster.leave().await?)
