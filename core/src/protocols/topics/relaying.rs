@@ -75,14 +75,16 @@ impl<P: Peer> Topics<P> {
 
     /// Selects the recipients that get a batch through a tree, keeping their order.
     ///
-    /// Members that do not answer acknowledgement requests are normally left out. If no member
-    /// answers, they are included, because the fault is probably at this node.
+    /// Members that do not answer acknowledgement requests are normally left out. If most members
+    /// are silent, they are included, because the fault is probably at this node. After an outage they
+    /// answer again one by one, and direct copies for all the others would fill this node's link.
     pub(super) fn tree(&mut self, me: P, recipients: &[(P, u64)], size: u64) -> Vec<P> {
         let others = recipients.iter().map(|it| it.0).filter(|it| *it != me);
         if !self.warrants_tree(me, others.clone()) {
             return Vec::new();
         }
-        let is_cut_off = others.clone().all(|it| self.links[&it].is_silent());
+        let silent = others.clone().filter(|it| self.links[it].is_silent());
+        let is_cut_off = 2 * silent.count() > others.clone().count();
         let is_fit = if is_cut_off { Link::takes_routes } else { Link::can_relay };
         let members = others.filter(|it| is_fit(&self.links[it]));
         let stream = self.settings.window / STREAM;
@@ -112,7 +114,7 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Sends a batch to the first relays (lines 1 and 2). Each publisher starts its route with the
-    /// member after itself, so that publishers use different relays.
+    /// member after itself, so that publishers use different relays. Silent members relay last.
     pub(super) fn spread(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -121,6 +123,8 @@ impl<P: Peer> Topics<P> {
     ) {
         let me = context.me();
         let zone = |peer| self.zone_of(peer).unwrap_or_default();
+        let is_silent = |peer| self.links[&peer].is_silent();
+        let has_silent = recipients.iter().any(|(peer, _)| is_silent(*peer));
         recipients.sort_by_key(|(peer, _)| *peer < me);
         let recipients = recipients.into_iter().map(|(peer, head)| {
             (
@@ -129,9 +133,10 @@ impl<P: Peer> Topics<P> {
             )
         });
         let mut route = Route::new(zone(me), recipients);
-        if let Role::Selective(_) = self.role {
-            let rank = |it: &Recipient| decode(&it.peer).map(|member| self.rank(member));
-            route.promote(self.settings.fanout, |it| rank(it).unwrap_or_default());
+        if has_silent || matches!(self.role, Role::Selective(_)) {
+            let rank = |member| (is_silent(member), self.rank(member));
+            route
+                .promote(self.settings.fanout, |it| decode(&it.peer).map(rank).unwrap_or_default());
         }
         let children = Vec::from_iter(route.split(self.settings.fanout));
         self.track_hops(None, &children, it.size);
