@@ -30,6 +30,8 @@ const MARK: &[u8] = b"\xf1topic\xf2";
 pub(crate) struct TopicOracle {
     /// The messages of each publisher on each topic.
     published: BTreeMap<(Pid, Topic), Vec<Published>>,
+    /// The members that each publisher had to know at its first publication.
+    first_audiences: BTreeMap<Pid, Pids>,
     /// All subscriptions, including the ones that have ended.
     subscriptions: Vec<Subscription>,
     /// The publications that still wait for their confirmation. Each value holds the topic, the
@@ -105,6 +107,11 @@ impl Stream {
 fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
     let topic = TOPICS.into_iter().find(|topic| subject == topic);
     topic.ok_or_else(|| (Invariant::Topics, format!("no node has published to {subject}")))
+}
+
+/// Whether no member has ever been unreachable, locked out, or in another cluster.
+fn is_sound(cluster: &Cluster<'_>) -> bool {
+    cluster.unreachable_until.is_zero() && !cluster.may_lock_out && !cluster.audiences.is_split
 }
 
 /// The processes that a process lists as live.
@@ -240,14 +247,17 @@ impl TopicOracle {
     }
 
     /// Checks a gap without a topic. It needs a publisher that has published before, and that the
-    /// subscriber has met late, or has forgotten.
+    /// subscriber has met late, or has forgotten. Without an outage, a publisher must wait for the
+    /// subscriptions of the members that it knows.
     fn check_unknown_gap(&mut self, cluster: &Cluster<'_>, index: usize, from: Pid) -> Verdict {
         let it = &self.subscriptions[index];
-        let has_published = self.published.keys().any(|(publisher, _)| *publisher == from);
-        let is_stranger = !it.acquainted.contains(&from) || !self.are_linked([it.pid, from]);
+        let may_have_missed = |audience: &Pids| !audience.contains(&it.pid) || !is_sound(cluster);
+        let audience = self.first_audiences.get(&from);
+        let has_met_late = !it.acquainted.contains(&from) && audience.is_some_and(may_have_missed);
+        let was_forgotten = audience.is_some() && !self.are_linked([it.pid, from]);
         let [name, publisher] = [it.pid, from].map(|pid| &cluster.processes[pid].name);
         ensure!(
-            has_published && is_stranger,
+            has_met_late || was_forgotten,
             Topics,
             "{name} reports a gap of {publisher} without its topic"
         );

@@ -8,7 +8,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::cluster::Outcome;
 use rumormill_core::cluster::topics::{Overflow, PublicationId};
 
-use super::{Published, TopicOracle, mark};
+use super::{Published, TopicOracle, is_sound, mark};
 use crate::stress::coverage::Counter;
 use crate::stress::scenario::{Confirmation, Quorum, Reader, Topic};
 use crate::stress::sim::cluster::Cluster;
@@ -35,6 +35,7 @@ impl TopicOracle {
         confirmed: Option<(PublicationId, Confirmation)>,
     ) {
         let index = self.published.get(&(pid, topic)).map_or(0, Vec::len);
+        self.first_audiences.entry(pid).or_insert_with(|| cluster.audiences.of(pid));
         let owed = self.owe(cluster, pid, topic, Some(index));
         if let Some((id, confirmation)) = confirmed {
             let owed = if counts_all(confirmation) { owed } else { Pids::new() };
@@ -80,9 +81,7 @@ impl TopicOracle {
         index: Option<usize>,
     ) -> Pids {
         let (id, mut owed) = (cluster.processes[publisher].id(), Pids::new());
-        let is_sound = cluster.unreachable_until.is_zero()
-            && !cluster.may_lock_out
-            && !cluster.audiences.is_split;
+        let is_sound = is_sound(cluster);
         let Self { subscriptions, forgotten, .. } = self;
         for it in subscriptions.iter_mut().filter(|it| it.topics.contains(&topic)) {
             let (subscriber, stream) =
