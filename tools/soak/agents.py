@@ -173,10 +173,9 @@ class Agents(ABC):
             self.former.append(run)
             self.runs[number] = self._start(number)
 
-    def replace(self, number: int) -> None:
-        """Starts a node that has ended at a new address."""
+    def move(self, number: int) -> None:
+        """Gives a node that has ended a new address, for its next start."""
         self.addresses[number] = next(self.unused)
-        self.go_on(number)
 
     def live(self) -> list[Run]:
         """The processes that run."""

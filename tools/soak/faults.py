@@ -5,6 +5,10 @@ from dataclasses import dataclass
 from random import Random
 
 REPLACEMENTS = "replacements"
+"""The seeds list the killed node until its successor starts at a new address."""
+
+EVICTIONS = "evictions"
+"""The seeds drop the killed node at once, so the others forget it before its successor starts."""
 
 FAULTS = {
     REPLACEMENTS: (signal.SIGKILL, 0.2, 20),
@@ -12,6 +16,7 @@ FAULTS = {
     "kills": (signal.SIGKILL, 0.2, 30),
     "leaves": (signal.SIGTERM, 3, 30),
     "short pauses": (signal.SIGSTOP, 1, 5),
+    EVICTIONS: (signal.SIGKILL, 25, 35),
 }
 """The signal, and the least and the most seconds until the node resumes or restarts. A
 suspicion lasts longer than a short pause, and not as long as a long one."""
@@ -33,7 +38,8 @@ class Fault:
 def faults(random: Random, nodes: int, seconds: float) -> list[Fault]:
     """The kinds take turns. The first half of the nodes is only paused, to compare its memory.
 
-    A replacement overlaps no other fault, since the new member may replace any failed member.
+    A fault that ends with a new member overlaps no other fault, since that member may replace any
+    failed member.
     """
     found: list[Fault] = []
     free = [0.0] * nodes
@@ -44,7 +50,7 @@ def faults(random: Random, nodes: int, seconds: float) -> list[Fault]:
         by, least, most = FAULTS[kind]
         node = random.randrange(0 if by == signal.SIGSTOP else nodes // 2, nodes)
         end = begin + random.uniform(least, most)
-        involved = range(nodes) if kind == REPLACEMENTS else [node]
+        involved = range(nodes) if kind in (REPLACEMENTS, EVICTIONS) else [node]
         if all(free[it] <= begin for it in involved) and end < seconds:
             found.append(Fault(kind, node, begin, end))
             for it in involved:

@@ -4,6 +4,8 @@
     cargo build --release
     tools/soak/soak.py --minutes 60
 
+The nodes read their seeds from a file, which changes with each replacement.
+
 Broadcasts, writes of the map, topics and queries go on all the time. At the end, each member list
 must be correct, each node must have each message, and the replicas must agree. Apart from the map,
 the memory must stay below its bound. From half an hour on, it must also level off: while it grows,
@@ -31,7 +33,7 @@ from statistics import mean
 from typing import Any
 
 from agents import COMMAND, Run, enter_own_network
-from faults import BETWEEN_FAULTS, FAULTS, REPLACEMENTS, faults
+from faults import BETWEEN_FAULTS, EVICTIONS, FAULTS, REPLACEMENTS, faults
 from group import Group
 from leaks import Sample, Verdict, growth, judge
 from queries import HANDLER, Queries
@@ -39,7 +41,7 @@ from recording import Recording
 from replay import check_replay
 from rewriting import VALUE_SIZES, rewrite
 from service import Service
-from serving import Serving
+from serving import UNLISTED, Serving
 from topics import Topics
 from writes import Writes
 
@@ -85,8 +87,11 @@ def disturb(
     for fault in planned:
         by = FAULTS[fault.kind][0]
         plan.enterabs(begin + fault.begin, 0, group.stop, (fault.node, by))
-        go_on = group.replace if fault.kind == REPLACEMENTS else group.go_on
-        plan.enterabs(begin + fault.end, 0, go_on, (fault.node,))
+        if fault.kind == EVICTIONS:
+            plan.enterabs(begin + fault.begin, 0, group.move, (fault.node,))
+        if fault.kind == REPLACEMENTS:
+            plan.enterabs(begin + fault.end, 0, group.move, (fault.node,))
+        plan.enterabs(begin + fault.end, 0, group.go_on, (fault.node,))
     for number in range(int(seconds / PAUSE)):
         node = random.randrange(len(group.runs))
         plan.enterabs(begin + number * PAUSE, 1, group.send, (node,))
@@ -138,9 +143,12 @@ def endure(
         group.problems.append(f"{summary}, when all stores are full")
     require(group, "faults", happened, FAULTS)
     require(group, "events", group.events - events, EVENTS)
+    forgotten = group.forgotten()
+    require(group, "forgotten", forgotten, [UNLISTED])
     return {
         "messages": group.sent() - sent,
         "faults": happened,
+        "forgotten": forgotten,
         "minutes": seconds / 60,
         "memory_mb": mean(memory[max(memory)]) / 1000,
         "most_memory_mb": max(map(max, memory.values())) / 1000,
@@ -225,7 +233,7 @@ def table(of: dict[str, Any], size: int) -> str:
         "group": f"{size} nodes, {of['minutes']:g} minutes",
         **{
             name: ", ".join(f"{count:,} {kind}" for kind, count in sorted(of[name].items()))
-            for name in ("faults", "map", "topics", "queries", "connections")
+            for name in ("faults", "forgotten", "map", "topics", "queries", "connections")
             if name in of
         },
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",
