@@ -341,6 +341,10 @@ HOST_BUGS = {
 
 # Each bug follows a part of the name of the test in stress/regressions.rs that must catch it.
 REGRESSIONS = {
+    "a-first-change-reports-no-gap": (
+        "a_delayed_first_subscription_learns_of_its_gap",
+        Bug("protocols/topics/publishing.rs", "version == 1", "false"),
+    ),
     "owners-wait-for-a-notice": (
         "owners_follow_a_change",
         Bug(

@@ -26,7 +26,7 @@
 //! 15:   q is stalled after `patience` periods without an ACK, and its log drops the payloads
 //! 16: function Ack(q, version, received)
 //! 17:   drop the log below `received`
-//! 18: function Table(q, version, table)
+//! 18: function Table(q, version, table)   ▷ Also for q's first CHANGE
 //! 19:   if it is q's first table, and this node has published then log a gap of unknown size, and send LOST
 //! 20:     ▷ q reports this gap to its subscriptions that are older than the link
 //! ```

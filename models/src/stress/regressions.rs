@@ -75,6 +75,23 @@ fn a_subscriber_with_a_busy_uplink_is_not_skipped() {
     assert!(count(&scenario, "messages of topics delivered") > 0);
 }
 
+/// Two partitions interrupt the founding of the cluster. The subscriber forgets the publisher, which
+/// then publishes, and only afterwards gets the first announcement of the subscription.
+#[test]
+fn a_delayed_first_subscription_learns_of_its_gap() {
+    let burst = Burst { count: 1, bytes: 1, confirmation: None };
+    let steps = [
+        (3584, 2, partition(&[], 27_539)),
+        (4182, 1, partition(&[], 23_601)),
+        (4426, 1, Action::Subscribe { pattern: ">", reader: Reader::Prompt }),
+        (11_254, 2, Action::Publish { topic: TOPICS[0], burst }),
+        (13_966, 2, Action::Subscribe { pattern: TOPICS[0], reader: Reader::Prompt }),
+        (17_354, 3, Action::Forget { other: 2 }),
+    ];
+    let scenario = Scenario { seed: 6264, seeds: 2, latency: FAR, ..scenario(4, steps) };
+    assert!(count(&scenario, "gaps of unknown size") > 0);
+}
+
 /// A cluster in three zones, in which `sender` has a steady load, and one member is degraded. The load
 /// has messages, values and replies of these lengths.
 fn degraded(

@@ -305,6 +305,9 @@ impl<P: Peer> Topics<P> {
         id: SubscriptionId,
         pattern: Option<Pattern>,
     ) {
+        if version == 1 {
+            self.report_unmatched(context, from);
+        }
         let link = self.links.get_mut(&from).expect("the sender is a member");
         link.note_version(version);
         let fits = pattern.is_none() || link.table.len() < MAX_SUBSCRIPTIONS;
@@ -319,7 +322,7 @@ impl<P: Peer> Topics<P> {
         context.send(link.ack(self.version), &[from]);
     }
 
-    /// Replaces the copy of a member's table (lines 18 and 19).
+    /// Replaces the copy of a member's table (line 18).
     pub(super) fn on_table(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -327,20 +330,31 @@ impl<P: Peer> Topics<P> {
         version: u64,
         entries: Vec<(SubscriptionId, Pattern)>,
     ) {
+        if version > 0 {
+            self.report_unmatched(context, from);
+        }
         let link = self.links.get_mut(&from).expect("the sender is a member");
         link.note_version(version);
         if version > link.known {
-            if link.known == 0 && self.published > 0 {
-                link.outbox.log_gap(Gap::UNMATCHED);
-                self.published += Gap::UNMATCHED.count;
-                context.send(link.outbox.lost(), &[from]);
-            }
             link.known = version;
             let old = mem::replace(&mut link.table, entries.into_iter().collect());
             old.iter().for_each(|(id, pattern)| self.remote.remove(pattern, &(from, *id)));
             link.table.iter().for_each(|(id, pattern)| self.remote.insert(pattern, (from, *id)));
         }
         context.send(link.ack(self.version), &[from]);
+    }
+
+    /// Reports a gap to a member if this node has published without any of its subscriptions (line 19).
+    ///
+    /// The first subscription may also arrive as a `CHANGE` that was delayed while the member had
+    /// forgotten this node.
+    fn report_unmatched(&mut self, context: &mut Context<'_, P, Self>, to: P) {
+        let link = self.links.get_mut(&to).expect("it is a member");
+        if link.known == 0 && self.published > 0 {
+            link.outbox.log_gap(Gap::UNMATCHED);
+            self.published += Gap::UNMATCHED.count;
+            context.send(link.outbox.lost(), &[to]);
+        }
     }
 
     /// Pauses or resumes a subscription. A pause expires unless it is renewed, so a disconnected
