@@ -59,8 +59,8 @@ struct Subscription {
     topics: Vec<Topic>,
     reader: Reader,
     is_established: bool,
-    /// The members that the node has listed as live when the subscription began. Before the node
-    /// has joined, these are all that it has listed so far.
+    /// The members that the node has listed as live when the subscription began. If the node is not
+    /// ready yet, the subscription begins only once it is established.
     acquainted: Pids,
     /// The members that were unaware of the subscription when it became established.
     unaware: Pids,
@@ -191,7 +191,7 @@ impl TopicOracle {
         let it = &mut self.subscriptions[index];
         let Process { endpoint, was_ready, .. } = &cluster.processes[it.pid];
         it.has_paused |= endpoint.is_behind(it.id);
-        if !was_ready {
+        if !was_ready && !it.is_established {
             it.acquainted.extend(acquaintances(cluster, it.pid));
         }
         if !it.is_established && endpoint.is_established(it.id) {

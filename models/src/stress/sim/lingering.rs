@@ -17,9 +17,11 @@ const SENDER: usize = 0;
 
 const TOPIC: Topic = TOPICS[0];
 
-/// The latencies that the travel of an update may take: up to six hops, each on a path that must be
-/// opened first.
-const LATENCIES: u32 = 18;
+/// The most hops that an update takes through a tree of relays.
+const HOPS: u32 = 6;
+
+/// The latencies that one hop may take, if its path must be opened first.
+const LATENCIES_PER_HOP: u32 = 3;
 
 /// The further time that an update may take, since timers are rounded up and clocks drift.
 const SLACK: Duration = Duration::from_millis(20);
@@ -78,7 +80,10 @@ impl ClusterSim<'_> {
     fn try_alone(&mut self, sender: Pid, update: Kind) -> Verdict {
         let Some(index) = self.make(sender, update, None)? else { return Ok(()) };
         let scenario = self.cluster.scenario;
-        let allowed = scenario.linger(SENDER) + LATENCIES * scenario.latency + SLACK;
+        let is_chain = scenario.config.map_fanout == 1;
+        let hops = if is_chain { HOPS.max(scenario.nodes as u32) } else { HOPS };
+        let travel = hops * LATENCIES_PER_HOP * scenario.latency;
+        let allowed = scenario.linger(SENDER) + travel + SLACK;
         self.run_until(self.cluster.now + allowed)?;
         self.check_arrival(sender, update, index, &format!("after {allowed:?}"))
     }
