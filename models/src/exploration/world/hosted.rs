@@ -125,7 +125,7 @@ impl Hosting {
         self.loss && self.in_flight.is_none() && self.assumptions.allow_any_delay()
     }
 
-    /// The same settings, with only the assumptions that restrict finite runs.
+    /// The settings for checking safety. They keep only the assumptions that restrict finite runs.
     pub(crate) fn for_safety(self) -> Self {
         Self { assumptions: self.assumptions.for_safety(), ..self }
     }

@@ -55,7 +55,7 @@ impl Orders {
         self
     }
 
-    /// The same treatments, without the findings.
+    /// A copy that treats each order as before, but has no findings yet.
     pub(crate) fn afresh(&self) -> Self {
         Self { treatments: self.treatments, ..Self::default() }
     }
