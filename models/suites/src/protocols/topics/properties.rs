@@ -119,8 +119,8 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
                 == can_publish(at, "unsubscribed")
         }),
         Property::new(ACCOUNTED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
-            let Subscription { reads, yielded, .. } = &subscriptions(at)[0];
-            node(at, 0).script.is_down || !reads || yielded.len() == owed(at)
+            let it = &subscriptions(at)[0];
+            node(at, 0).script.is_down || !it.reads || since_known(at, it).count() == owed(at)
         }),
         Property::new(TRUTHFUL, PropertyKind::Always, is_truthful),
         Property::new(PRIVATE, PropertyKind::Always, |at: &At<'_, X>| {
@@ -250,21 +250,29 @@ fn compare<X: Protocol<ModelPeer>>(
     )
 }
 
+/// The topics of what the subscription has yielded since the publisher has known of it.
+///
+/// If a matching message was published before that, the subscription may begin with gaps that have
+/// no topic. These gaps are left out.
+fn since_known<'a, X: Protocol<ModelPeer>>(
+    at: &At<'_, X>,
+    subscription: &'a Subscription,
+) -> impl Iterator<Item = &'a Option<Subject>> {
+    let mut published = node(at, 0).script.published.iter();
+    let was_unknown =
+        published.any(|(topic, is_known)| !is_known && subscription.pattern.matches(topic));
+    let topics = subscription.yielded.iter().map(|(topic, _)| topic);
+    topics.skip_while(move |topic| was_unknown && topic.is_none())
+}
+
 /// Whether the subscription has seen each topic's messages in order, with every gap reported. If
 /// `is_later` is set, the subscription was opened late and may start at any message.
-///
-/// A gap without a topic may only come first, and only if a matching message was published before
-/// the publisher knew of the subscription.
 fn is_in_order<X: Protocol<ModelPeer>>(
     at: &At<'_, X>,
     subscription: &Subscription,
     is_later: bool,
 ) -> bool {
-    let mut published = node(at, 0).script.published.iter();
-    let was_unknown =
-        published.any(|(topic, is_known)| !is_known && subscription.pattern.matches(topic));
-    let yielded = subscription.yielded.iter();
-    yielded.skip_while(|(topic, _)| was_unknown && topic.is_none()).all(|(topic, _)| {
+    since_known(at, subscription).all(|topic| {
         let Some(topic) = topic else { return false };
         let (published, yielded) = compare(at, subscription, topic);
         let agrees = |run: &[usize]| {
