@@ -129,6 +129,16 @@ class MixedCluster(unittest.TestCase):
         seeds.write_text("".join(f"{address(number)}\n" for number in range(3)))
         self.assert_healthy()
 
+    def test_half_of_the_members_crash_under_partial_seeds(self) -> None:
+        flags = "--scheduler=partial-seeds --member-retention=60s"
+        self.start(current=[0, 3, 4], released=[1, 2, 5], current_flags=flags)
+        self.assert_healthy()
+        self.end([3, 4, 5], signal.SIGKILL)
+        self.await_lists(failed=(3, 4, 5))
+        refused = self.hosts[1].call("send", "--all", "--within=1s", "hello")
+        self.assertNotEqual(refused.returncode, 0, refused)
+        self.assert_healthy()
+
     def test_a_current_replica_lags_behind_a_released_writer(self) -> None:
         self.check_lag(writer=1, slow=2)
 
