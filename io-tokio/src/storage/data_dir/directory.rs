@@ -17,8 +17,13 @@ pub(super) const LOCK: &str = "lock";
 pub(super) struct Directory {
     /// Absolute, so that it does not move with the working directory.
     path: PathBuf,
-    /// The open lock file, and its identity.
-    lock: Arc<Mutex<(File, Identity)>>,
+    lock: Arc<Mutex<Lock>>,
+}
+
+/// The open and locked lock file.
+struct Lock {
+    file: File,
+    identity: Identity,
 }
 
 /// The name of a file in a directory.
@@ -47,7 +52,7 @@ impl Directory {
     pub(super) fn keep_locked(&self) -> Result<(), TryLockError> {
         let mut held = system::lock(&self.lock);
         let found = FileInfo::find(&self.path.join(LOCK)).map_err(TryLockError::Error)?;
-        if found.map(|it| it.identity) != Some(held.1) {
+        if found.map(|it| it.identity) != Some(held.identity) {
             *held = lock(&self.path)?;
             let path = self.path.display();
             tracing::warn!(target: TARGET, "the lock of {path} was removed; the node has locked it again");
@@ -99,10 +104,18 @@ impl Entry {
     }
 }
 
-fn lock(directory: &Path) -> Result<(File, Identity), TryLockError> {
+impl Drop for Lock {
+    /// Closing the file is not enough. A child process that is just starting has a copy of every
+    /// open file, and would keep the lock until it runs its own program.
+    fn drop(&mut self) {
+        _ = self.file.unlock();
+    }
+}
+
+fn lock(directory: &Path) -> Result<Lock, TryLockError> {
     let (file, identity) = lock_file(directory).map_err(TryLockError::Error)?;
     file.try_lock()?;
-    Ok((file, identity))
+    Ok(Lock { file, identity })
 }
 
 /// The map may contain secrets, so only the owner can enter a new directory.
@@ -116,4 +129,20 @@ fn lock_file(directory: &Path) -> io::Result<(File, Identity)> {
         File::options().create(true).write(true).truncate(false).open(directory.join(LOCK))?;
     let identity = FileInfo::of(&file)?.identity;
     Ok((file, identity))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_of_the_lock_file_does_not_keep_the_lock() -> Result<(), Box<dyn std::error::Error>> {
+        let path = tempfile::tempdir()?;
+        let directory = Directory::lock(path.path())?;
+        let _inherited = system::lock(&directory.lock).file.try_clone()?;
+        assert!(matches!(Directory::lock(path.path()), Err(TryLockError::WouldBlock)));
+        drop(directory);
+        Directory::lock(path.path())?;
+        Ok(())
+    }
 }
