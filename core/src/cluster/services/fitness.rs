@@ -4,12 +4,15 @@
 //! All members behind a slow relay lag, so the sender also looks for the member to *blame*.
 //!
 //! ```text
-//! for each lagging member whose relay does not lag
-//!   when the lag begins, and then with exponential backoff
+//! for each lagging member
+//!   if the lag has lasted RECOVERY rounds then blame the member  ▷ Its relay may be slow as well
+//!   if its relay does not lag, when the lag begins, and then with exponential backoff
 //!     if most children of the relay lag then blame the relay     ▷ The relay's uplink may be slow
 //!     unless several children make up that majority, blame the member
-//!   if the lag has lasted RECOVERY rounds then blame the member  ▷ A new relay has not helped
 //! ```
+//!
+//! A lagging relay excuses only a short lag, because members with a backlog relay for each other. A
+//! slow member among them would otherwise escape all blame, and relay for healthy members later.
 //!
 //! Lagging members rank last, and the others by how recently they were blamed. Blame never expires,
 //! because a leaf of the tree costs nothing, whereas each new trial of a bad relay delays others.
@@ -88,13 +91,11 @@ impl Fitness {
         recipients: &[Progress<SocketPeer>],
     ) {
         let Progress { member, relay, .. } = *progress;
-        if relay.is_some_and(|it| self.rank(&it).is_lagging) {
-            return;
-        }
         if self.members[&member].lagged >= RECOVERY {
             self.blame(member);
         }
-        if !self.members[&member].needs_culprit() {
+        let is_relay_lagging = relay.is_some_and(|it| self.rank(&it).is_lagging);
+        if is_relay_lagging || !self.members[&member].needs_culprit() {
             return;
         }
         let Some(relay) = relay else { return self.blame(member) };
@@ -136,6 +137,22 @@ mod tests {
             });
             assert_eq!(changes, [false, false, false, true, false, true]);
             assert_eq!(Vec::from_iter(fitness.demoted().into_keys()), [peer(culprit)]);
+        }
+    }
+
+    #[test]
+    fn a_lagging_relay_excuses_only_a_short_lag() {
+        for (lag, is_blamed) in [(RECOVERY - 1, false), (RECOVERY, true)] {
+            let mut fitness = Fitness::default();
+            let last_late = LAG_PERIODS as u64 + 1 + lag;
+            for sent in 1..=last_late + 1 {
+                let acknowledged = if sent <= last_late { 0 } else { sent };
+                fitness.judge(&[
+                    Progress { member: peer(1), relay: None, sent, acknowledged },
+                    Progress { member: peer(2), relay: Some(peer(1)), sent, acknowledged },
+                ]);
+            }
+            assert_eq!(fitness.demoted().contains_key(&peer(2)), is_blamed, "a lag of {lag}");
         }
     }
 }
