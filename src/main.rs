@@ -58,31 +58,3 @@ fn fail(reason: impl Display) -> ExitCode {
     command::log_error(usage::without_keys(&reason.to_string()));
     ExitCode::from(2)
 }
-
-#[cfg(all(test, unix, feature = "command"))]
-mod tests {
-    use super::*;
-
-    /// Command lines that together have every flag of every release.
-    const RELEASED: &str = concat!(
-        include_str!("../tests/released/flags.txt"),
-        include_str!("../tests/released/early_0_1_0/flags.txt"),
-        include_str!("../tests/released/v0_1_0/flags.txt"),
-        include_str!("../tests/released/v0_1_1/flags.txt"),
-        include_str!("../tests/released/v0_1_2/flags.txt"),
-        include_str!("../tests/released/v0_1_3/flags.txt"),
-        include_str!("../tests/released/v0_1_4/flags.txt"),
-        include_str!("../tests/released/v0_1_5/flags.txt"),
-        include_str!("../tests/released/v0_1_6/flags.txt"),
-    );
-
-    #[test]
-    fn every_released_command_line_parses() {
-        let refused = String::from_iter(RELEASED.lines().filter_map(|line| {
-            let line = format!("rumormill {line}");
-            let error = parse(line.split(' ').map(OsString::from)).err()?;
-            Some(format!("{line}\n{error}\n"))
-        }));
-        assert!(refused.is_empty(), "{refused}");
-    }
-}

@@ -3,6 +3,7 @@
 mod calls;
 mod disks;
 mod embedded;
+mod equality;
 mod ledger;
 mod limit;
 
