@@ -61,7 +61,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: node
-          image: rumormill:0.1.7
+          image: rumormill:0.2.0
           # The node looks the name up again and again: it leads to nothing while the first pod starts.
           args:
             - run

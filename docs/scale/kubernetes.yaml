@@ -1,7 +1,7 @@
 # A sweep in 16 shards as an indexed Job. It needs a ReadWriteMany volume, and an image with the simulator,
 # which the agent's image lacks. Build that image in the root of the project:
 #
-#   podman build --file deploy/Containerfile --build-arg FEATURES=command --tag rumormill-sweep:0.1.7 .
+#   podman build --file deploy/Containerfile --build-arg FEATURES=command --tag rumormill-sweep:0.2.0 .
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -18,7 +18,7 @@ spec:
         fsGroup: 65532     # lets the image's user write to a new volume
       containers:
         - name: shard
-          image: rumormill-sweep:0.1.7 # a fixed version: a node pulls it only once, and all shards are equal
+          image: rumormill-sweep:0.2.0 # a fixed version: a node pulls it only once, and all shards are equal
           imagePullPolicy: IfNotPresent
           resources:
             requests: { cpu: "2", memory: 1Gi }
