@@ -2,7 +2,7 @@
 """A cluster of two releases scales in, replaces crashed members, and has a lagging replica.
 
     cargo build
-    sudo RUMORMILL_RELEASED=$(tools/released/build a8e53bac) tools/network/test_mixed_churn.py
+    sudo RUMORMILL_RELEASED=$(tools/released/build c0e97921) tools/network/test_mixed_churn.py
 
 The test needs `ip` and `tc`, and uses only network namespaces of its own.
 """

@@ -2,7 +2,7 @@
 """A cluster of two releases under load, in which one member has a slow link.
 
     cargo build
-    sudo RUMORMILL_RELEASED=$(tools/released/build a8e53bac) tools/network/test_mixed_load.py
+    sudo RUMORMILL_RELEASED=$(tools/released/build c0e97921) tools/network/test_mixed_load.py
 
 A node of each release sends at full speed. Every member must get everything, and no member may be
 declared failed. The test needs `ip` and `tc`, and uses only network namespaces of its own.

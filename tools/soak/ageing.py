@@ -23,7 +23,7 @@ from group import Group
 
 NODES = 4
 
-PERIOD = "--period-ms=10"
+PERIOD = "--gossip-interval=10ms"
 """An origin may be forgotten after 36 s, and is not announced to new nodes after 18 s."""
 
 PAUSE = 0.05

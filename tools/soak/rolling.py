@@ -135,10 +135,10 @@ class Rolling(Traffic):
         )
 
     def _check_setup(self, run: Run) -> None:
-        """Release f6fc386 has no `accepts_plaintext`."""
+        """The node must run the command of its setup, in its mode of encryption."""
         setup, status = self.setups[run.node], self.ask(run)
         is_released = status["version"] != version(self.current)
-        found = (is_released, status["encrypted"], status.get("accepts_plaintext", False))
+        found = (is_released, status["encrypted"], status["accepts_plaintext"])
         if found != (setup.is_released, setup.encrypts(), setup.encryption in ("allow", "prefer")):
             self.problems.append(
                 f"{run.peer} is not `{setup}`: released, encrypted, accepts_plaintext = {found}"

@@ -2,14 +2,13 @@
 """Upgrades ten nodes one at a time and rolls them back, and turns encryption on and off.
 
     cargo build --release
-    tools/released/build a8e53bac
+    tools/released/build c0e97921
     tools/soak/upgrade.py [SCENARIO...]
 
 Messages flow all the time. Each process must print every message once that was accepted while it
 was ready, no confirmation may count a node that has not printed the message, and no running node
-may be declared failed. In the scenario `stored`, which f6fc386 cannot run, each process also opens
-the data directory of the one before, and no write may be lost. The nodes run in their own network
-namespace.
+may be declared failed. In the scenario `stored`, each process also opens the data directory of the
+one before, and no write may be lost. The nodes run in their own network namespace.
 """
 
 import argparse
@@ -24,7 +23,7 @@ from pathlib import Path
 from agents import COMMAND, enter_own_network
 from rolling import Rolling, Setup, version
 
-RELEASED = Path(__file__).parents[2] / "target/released/a8e53bac/rumormill"
+RELEASED = Path(__file__).parents[2] / "target/released/c0e97921/rumormill"
 
 MODES = ("allow", "prefer", "require", "prefer", "allow")
 
@@ -86,7 +85,7 @@ def main() -> int:
         if name not in SCENARIOS:
             parser.error(f"there is no scenario {name}")
         if SCENARIOS[name][0].is_released and not chosen.released.is_file():
-            parser.error(f"{chosen.released} is missing; run tools/released/build a8e53bac")
+            parser.error(f"{chosen.released} is missing; run tools/released/build c0e97921")
         if SCENARIOS[name][0].is_released and version(chosen.released) == version(chosen.command):
             parser.error("both commands have the same version")
     enter_own_network()
