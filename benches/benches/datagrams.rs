@@ -11,7 +11,8 @@ use rumormill_core::wire::{
     Header, Label, Malformed, Reader, Wire, Writer, decode_frame, encode_frame,
 };
 use rumormill_core::{Context, Epoch, Neighborhood, Never, Node, Peer, Protocol, SocketPeer};
-use rumormill_tokio::{Bound, Config, Handle, Key, KeyRing};
+use rumormill_tokio::driver::{Bound, Config, Handle};
+use rumormill_tokio::{Key, KeyRing};
 use serde::{Deserialize, Serialize};
 use tokio::net::UdpSocket;
 use tokio::runtime::Runtime;

@@ -18,6 +18,7 @@ use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::protocols::streams::Notice::Delivered;
 use rumormill_core::stacks::delivery::Notice::Broadcast;
 use rumormill_core::stacks::standard::{Message, Notice, Request, Standard};
+use rumormill_core::unstable::stack::standard_stack;
 use rumormill_core::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
 
 type Machine = Standard<SocketPeer>;
@@ -96,8 +97,11 @@ struct Bare {
 impl Bare {
     fn new(number: u32) -> Self {
         let seed = SocketPeer::contact(SocketPeer::numbered(1).address());
-        let node =
-            Config::default().node(SocketPeer::numbered(number), (number > 1).then_some(seed));
+        let node = standard_stack(
+            &Config::default(),
+            SocketPeer::numbered(number),
+            (number > 1).then_some(seed),
+        );
         let mut bare = Self {
             node: node.expect("the defaults are valid"),
             random: FromRng(Xoshiro256PlusPlus::seed_from_u64(number.into())),

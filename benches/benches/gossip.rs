@@ -1,9 +1,9 @@
-//! The cost of one period of the gossip layer in the older `Broadcast` stack, with 1,000 origins in
-//! its duplicate filters and a full buffer.
+//! The cost of one period of periodic gossip, with 1,000 origins in its duplicate filter and a full
+//! buffer.
 
 use criterion::{Criterion, criterion_group, criterion_main};
-use rumormill_benches::{crowded, stack};
-use rumormill_core::protocols::periodic_gossip::{Mode, Settings};
+use rumormill_benches::gossip;
+use rumormill_core::protocols::periodic_gossip::Mode;
 
 const PAYLOAD: usize = 64;
 
@@ -11,7 +11,7 @@ fn tick(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("gossip tick");
     for mode in [Mode::Push, Mode::Pull, Mode::PushPull] {
         for buffer in [1, 16, 64] {
-            let mut station = stack(PAYLOAD, Settings { mode, buffer, ..crowded() });
+            let mut station = gossip(PAYLOAD, mode, buffer);
             group.bench_function(format!("{mode:?}, {buffer} rumors"), |bencher| {
                 bencher.iter(|| station.rest());
             });

@@ -1,12 +1,11 @@
-//! The cost of handling a new broadcast, and a duplicate, in Rényi-Erdős broadcast and in the older
-//! `Broadcast` stack.
+//! The cost of handling a new broadcast, and a duplicate, in Rényi-Erdős broadcast.
 
 use std::time::{Duration, Instant};
 
 use criterion::{
     BenchmarkGroup, Criterion, criterion_group, criterion_main, measurement::WallTime,
 };
-use rumormill_benches::{BATCH, Identity, Station, bare, crowded, roomy, stack};
+use rumormill_benches::{BATCH, Identity, Station, bare};
 use rumormill_core::rumor::Notice;
 use rumormill_core::{Event, Protocol};
 
@@ -16,8 +15,6 @@ fn handle(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("handle");
     for payload in PAYLOADS {
         both(&mut group, "bare", payload, bare::<u32>(payload));
-        both(&mut group, "stack crowded", payload, stack(payload, crowded()));
-        both(&mut group, "stack roomy", payload, stack(payload, roomy()));
     }
 }
 

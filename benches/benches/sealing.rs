@@ -6,28 +6,30 @@ use std::net::SocketAddr;
 use criterion::{Criterion, criterion_group, criterion_main};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rumormill_core::SocketPeer;
+use rumormill_core::driver::session::{Opened, Sessions};
+use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::wire::Label;
-use rumormill_tokio::sealing::{Opened, Sealing};
-use rumormill_tokio::{Key, KeyRing};
 
 /// A node and its address.
-struct SessionEnd(Sealing, SocketAddr);
+struct SessionEnd(Sessions, SocketAddr);
 
 /// Two nodes with a session.
 fn connected_pair() -> [SessionEnd; 2] {
     let keys = KeyRing::new(Key::generate());
-    let host =
-        |port| SessionEnd(Sealing::new(&keys, Label::default()), ([127, 0, 0, 1], port).into());
+    let host = |number: u8| {
+        let sessions = Sessions::new(Some(&keys), Label::default(), &[number; 32]);
+        SessionEnd(sessions.expect("this build encrypts"), ([127, 0, 0, number], 1).into())
+    };
     let [mut a, mut b] = [host(1), host(2)];
-    let mut greeting = a.0.greet(SocketPeer::contact(b.1));
-    while let Some(mut sent) = greeting {
-        let Ok(Opened::Greeting { reply }) = b.0.open(&mut sent, a.1) else {
+    let mut next = a.0.connect(SocketPeer::contact(b.1));
+    while let Some(mut sent) = next {
+        let Ok(Opened::Handshake { reply }) = b.0.open(&mut sent, a.1) else {
             unreachable!("it is a handshake packet")
         };
-        greeting = reply;
+        next = reply;
         std::mem::swap(&mut a, &mut b);
     }
-    while a.0.is_greeting() || b.0.is_greeting() {
+    while a.0.is_handshaking() || b.0.is_handshaking() {
         a.0.tick(|_, _| ());
         b.0.tick(|_, _| ());
     }

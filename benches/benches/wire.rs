@@ -6,19 +6,18 @@ use rumormill_benches::Arrivals;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::periodic_gossip;
 use rumormill_core::rumor::Rumor;
-use rumormill_core::stacks::broadcast::Message;
-use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
+use rumormill_core::wire::{Header, Label, Wire, decode_frame, encode_frame};
 use rumormill_core::{Epoch, SocketPeer};
 
 fn wire(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("wire");
     for payload in [64, 1024] {
-        let message = Message::Forward(rumor(&mut Arrivals::new(payload)));
+        let message = rumor(&mut Arrivals::new(payload));
         both(&mut group, &format!("broadcast of {payload} B"), &message);
     }
     let mut arrivals = Arrivals::new(64);
     let rumors = (0..8).map(|_| rumor(&mut arrivals)).collect();
-    let push = Message::Repair(periodic_gossip::Message::Push { rumors });
+    let push = periodic_gossip::Message::Push { rumors };
     both(&mut group, "push of 8 rumors of 64 B", &push);
 }
 
@@ -27,7 +26,7 @@ fn rumor(arrivals: &mut Arrivals<SocketPeer>) -> Rumor<SocketPeer> {
     rumor
 }
 
-fn both(group: &mut BenchmarkGroup<'_, WallTime>, what: &str, message: &Message<SocketPeer>) {
+fn both<M: Wire>(group: &mut BenchmarkGroup<'_, WallTime>, what: &str, message: &M) {
     let header = header();
     let mut frame = Vec::new();
     encode_frame(&header, message, &mut frame);
@@ -41,7 +40,7 @@ fn both(group: &mut BenchmarkGroup<'_, WallTime>, what: &str, message: &Message<
         });
     });
     group.bench_function(format!("decode a {what}"), |bencher| {
-        bencher.iter(|| decode_frame::<Message<SocketPeer>>(&header.label, &datagram));
+        bencher.iter(|| decode_frame::<M>(&header.label, &datagram));
     });
 }
 

@@ -24,7 +24,7 @@ pub mod workloads;
 
 pub use arrivals::Arrivals;
 pub use identity::Identity;
-pub use machines::{bare, crowded, roomy, stack};
+pub use machines::{bare, gossip};
 pub use relay::{Input, Relay};
 pub use station::{Station, Tally};
 

@@ -1,14 +1,11 @@
 //! The broadcast protocols that the microbenchmarks measure, with their settings.
 
-use std::num::NonZeroU16;
-
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode};
+use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::seen::Memory;
-use rumormill_core::stacks::broadcast::{Broadcast, Message};
 use rumormill_core::{SocketPeer, Ticks};
 
-use crate::{BATCH, FANOUT, Identity, NEIGHBORS, ORIGINS, Station};
+use crate::{FANOUT, Identity, ORIGINS, Station};
 
 const MEMORY: Memory = Memory { origins: ORIGINS, forget_after: None };
 
@@ -23,36 +20,25 @@ pub fn bare<P: Identity>(payload: usize) -> Station<P, RenyiErdos<P>> {
     Station::new(RenyiErdos::new(flood()), payload, |rumor| rumor)
 }
 
-/// The older `Broadcast` stack with socket peers, and a gossip layer with these settings.
-#[must_use]
-pub fn stack(
-    payload: usize,
-    repair: periodic_gossip::Settings,
-) -> Station<SocketPeer, Broadcast<SocketPeer>> {
-    Station::new(Broadcast::new(NEIGHBORS + 1, flood(), repair), payload, Message::Forward)
-}
-
-/// Settings of an overloaded gossip layer: its buffer is always full, so each new message evicts an
+/// Periodic gossip whose buffer of `buffer` messages is always full, so each new message evicts an
 /// old one.
 #[must_use]
-pub fn crowded() -> periodic_gossip::Settings {
-    periodic_gossip::Settings {
-        mode: Mode::PushPull,
+pub fn gossip(
+    payload: usize,
+    mode: Mode,
+    buffer: u16,
+) -> Station<SocketPeer, PeriodicGossip<SocketPeer>> {
+    let settings = periodic_gossip::Settings {
+        mode,
         fanout: FANOUT as u8,
         period: Ticks(1),
         hot: Interest::ForEver,
-        buffer: 64,
+        buffer,
         max_message: MAX_MESSAGE,
         memory: MEMORY,
-    }
-}
-
-/// Settings of a gossip layer whose messages expire before its buffer is full, at up to [`BATCH`]
-/// new messages per period.
-#[must_use]
-pub fn roomy() -> periodic_gossip::Settings {
-    let hot = Interest::Periods(NonZeroU16::MIN);
-    periodic_gossip::Settings { hot, buffer: BATCH as u16, ..crowded() }
+    };
+    let push = |rumor| periodic_gossip::Message::Push { rumors: vec![rumor] };
+    Station::new(PeriodicGossip::new(settings), payload, push)
 }
 
 /// Settings with which a node forwards each message to exactly [`FANOUT`] neighbours.
@@ -70,17 +56,16 @@ mod tests {
     use rumormill_core::{Bias, Protocol};
 
     use super::*;
-    use crate::Tally;
+    use crate::{BATCH, Tally};
 
     /// Checks the effects of new messages and of duplicates, over several periods.
     fn is_steady<P: Identity, X: Protocol<P, Notice = Notice<P>>>(
         mut station: Station<P, X>,
-        crowded_out: usize,
+        expected: Tally,
     ) {
         for _ in 0..5 {
             station.rest();
             let new = station.new_messages(BATCH);
-            let expected = Tally { sent: BATCH * FANOUT, delivered: BATCH, crowded_out };
             assert_eq!(station.take(new), expected);
             let repetitions = station.repetitions(BATCH);
             assert_eq!(station.take(repetitions), Tally::default());
@@ -93,16 +78,12 @@ mod tests {
         assert_eq!(station.protocol().origins(), ORIGINS as usize);
         let fanout = station.protocol().fanout();
         assert_eq!((fanout.whole(), fanout.fraction()), (FANOUT, Bias::NEVER));
-        is_steady(station, 0);
+        is_steady(station, Tally { sent: BATCH * FANOUT, delivered: BATCH, crowded_out: 0 });
     }
 
     #[test]
-    fn the_stack_is_steady_with_and_without_room() {
-        for payload in [64, 1024] {
-            let station = stack(payload, crowded());
-            assert_eq!(station.protocol().forward.origins(), ORIGINS as usize);
-            is_steady(station, BATCH);
-            is_steady(stack(payload, roomy()), 0);
-        }
+    fn periodic_gossip_is_steady() {
+        let station = gossip(64, Mode::Push, 64);
+        is_steady(station, Tally { sent: 0, delivered: BATCH, crowded_out: BATCH });
     }
 }

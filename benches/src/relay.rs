@@ -12,6 +12,7 @@ use rumormill_core::cluster::Config;
 use rumormill_core::protocols::streams::{self, Content, Part, append};
 use rumormill_core::stacks::delivery;
 use rumormill_core::stacks::standard::{Message, Standard, Timer};
+use rumormill_core::unstable::stack::standard_stack;
 use rumormill_core::{Effect, Effects, Event, FromRng, Node, SocketPeer};
 
 use crate::{FANOUT, Identity};
@@ -61,7 +62,8 @@ impl Relay {
     pub fn new(origins: usize, payload: usize) -> Self {
         let config = Config::default();
         let mut relay = Self {
-            node: config.node(SocketPeer::numbered(1), None).expect("the defaults are valid"),
+            node: standard_stack(&config, SocketPeer::numbered(1), None)
+                .expect("the defaults are valid"),
             random: FromRng(Xoshiro256PlusPlus::seed_from_u64(1)),
             effects: Effects::new(),
             content: Vec::new(),

@@ -16,8 +16,7 @@
 // - A *review* is the housekeeping that runs once per probe interval.
 
 pub(crate) mod builder;
-mod capabilities;
-mod config;
+pub(crate) mod config;
 mod confirm;
 mod context;
 pub(crate) mod endpoint;
@@ -25,6 +24,7 @@ pub(crate) mod event;
 mod lifecycle;
 mod member;
 mod metrics;
+mod release;
 mod requirement;
 mod roll_call;
 mod services;
@@ -36,7 +36,6 @@ pub use crate::reach::{Outcome, Uncertainty};
 pub use crate::transport::path::PathStats;
 pub use crate::util::histogram::Histogram;
 pub use builder::{EndpointBuilder, StartError};
-pub use capabilities::Capability;
 #[doc(hidden)]
 pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset, Scheduler};

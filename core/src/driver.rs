@@ -25,8 +25,6 @@ use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use crate::keys::KeyRing;
-use crate::protocols::key_rotation;
 use crate::wire::Wire;
 use crate::{Event, Node, Protocol, SocketPeer};
 
@@ -38,15 +36,11 @@ pub use datagrams::Dropped;
 pub use gate::{FrameFilter, Refused};
 pub(crate) use host::{Host, MAX_TIMERS, Recordable};
 pub use mismatch::Mismatch;
-pub use rotation::Keys;
+pub(crate) use rotation::Keys;
 #[cfg(any(fuzzing, test))]
 pub use rotation::frame::rewrite_key_frame;
 pub(crate) use transmit::full_batch;
 pub use transmit::{SendFailure, Transmit};
-
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use FrameFilter as Gate;
 
 /// Runs any [`Protocol`] without I/O: framing, timers, the handshake, encryption, counters and recording.
 ///
@@ -85,23 +79,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
 
     /// Handles a datagram from `source`. It is decrypted in place.
     pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
-        if let Some((from, message)) = self.receive(now, source, datagram) {
-            self.handle_message(now, from, message);
-        }
-    }
-
-    /// As [`handle_datagram`](Self::handle_datagram), but returns the message, for a caller that filters messages.
-    pub fn receive(
-        &mut self,
-        now: Duration,
-        source: SocketAddr,
-        datagram: &mut [u8],
-    ) -> Option<(SocketPeer, X::Message)> {
-        self.datagrams.receive(now, self.node.neighborhood.peers(), source, datagram)
-    }
-
-    /// Passes a message that [`receive`](Self::receive) has returned to the state machine.
-    pub fn handle_message(&mut self, now: Duration, from: SocketPeer, message: X::Message) {
+        let neighbors = self.node.neighborhood.peers();
+        let received = self.datagrams.receive(now, neighbors, source, datagram);
+        let Some((from, message)) = received else { return };
         if let Some(setting) = self.node.protocol.exceeded_limit(&message) {
             self.datagrams.mismatches.report(now, from.address(), Mismatch::Limit { setting });
         }
@@ -175,33 +155,10 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.datagrams.waiting() > 0
     }
 
-    /// Whether the node encrypts the sessions that it initiates. If encryption is set to
-    /// [`Prefer`](session::Encryption::Prefer), the node still uses plaintext to answer peers that
-    /// have no key.
+    /// Whether the node has a key.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.datagrams.is_encrypted()
-    }
-
-    /// The keys of the node, if it has any.
-    #[must_use]
-    pub fn key_ring(&self) -> Option<&KeyRing> {
-        self.datagrams.key_ring()
-    }
-
-    /// Changes the node's keys, or coordinates a [key rotation](key_rotation). Returns `None` if the node has no key.
-    pub fn with_keys<T>(
-        &mut self,
-        now: Duration,
-        act: impl FnOnce(&mut Keys<'_>) -> T,
-    ) -> Option<T> {
-        self.datagrams.with_keys(now, self.node.neighborhood.peers(), act)
-    }
-
-    /// The next notice of key rotation. Polling is only necessary if the node stores its keys or
-    /// coordinates a rotation.
-    pub fn poll_key_notice(&mut self) -> Option<key_rotation::Notice<SocketPeer>> {
-        self.datagrams.poll_key_notice()
     }
 
     /// The state machine.

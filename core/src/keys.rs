@@ -40,6 +40,7 @@ pub struct KeyRing(Vec<Key>);
 
 /// The error of parsing a [`KeyRing`]. It never quotes the input.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum KeyError {
     /// There is no key.
     #[error("there is no key; `rumormill keygen` creates one")]
@@ -133,6 +134,12 @@ impl From<[u8; 4]> for KeyId {
 impl From<KeyId> for [u8; 4] {
     fn from(id: KeyId) -> Self {
         id.0
+    }
+}
+
+impl From<Key> for KeyRing {
+    fn from(key: Key) -> Self {
+        Self::new(key)
     }
 }
 

@@ -107,10 +107,6 @@ pub use contract::stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
 pub use util::set::{SET, as_set};
 pub use util::{peer_index, seen};
 
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{driver as endpoint, peer_index as places};
-
 /// What the project's other crates need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
@@ -137,6 +133,9 @@ pub mod unstable {
     }
     pub mod fanout {
         pub use crate::protocols::fanout::*;
+    }
+    pub mod former_stacks {
+        pub use crate::stacks::former::*;
     }
     pub mod handover {
         pub use crate::protocols::handover::*;
@@ -174,6 +173,9 @@ pub mod unstable {
     }
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;
+    }
+    pub mod stack {
+        pub use crate::cluster::config::layers::standard_stack;
     }
     pub mod storage {
         pub use crate::cluster::builder::check_cluster;

@@ -73,9 +73,6 @@ pub struct DeliveryRequirement {
     pub within: Duration,
 }
 
-#[doc(hidden)]
-pub use DeliveryRequirement as Wanted;
-
 /// A [`DeliveryRequirement`] as protocols store it: in fixed-point numbers and ticks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Goal {
@@ -89,6 +86,7 @@ pub struct Goal {
 
 /// The error for an invalid delivery requirement.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum OutOfRange {
     /// The share is not above 0 and up to 1.
     #[error("the share must be above 0 and at most 1, not {0}")]

@@ -8,18 +8,11 @@
 //! - [`neighbors`] replaces failed neighbours with peers that random walks find (Algorithms 4 and 6
 //!   of Eugster et al., 2007).
 
-#[doc(hidden)]
-pub mod broadcast;
 pub mod delivery;
-#[doc(hidden)]
-pub mod member;
+pub(crate) mod former;
 pub mod neighbors;
 pub mod overlay;
 pub mod partial_view;
 pub mod provider;
 pub mod size_estimator;
 pub mod standard;
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::{partial_view as crowd, size_estimator as census};

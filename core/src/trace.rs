@@ -184,6 +184,7 @@ impl Replayed {
 
 /// Why a trace was not replayed to its end.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ReplayError {
     /// The input is not a trace.
     #[error("this is not a trace of rumormill")]
@@ -231,6 +232,7 @@ pub enum ReplayError {
 
 /// How a machine differs from its trace.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Difference {
     /// The machine made different random draws.
     #[error("its random draws differ from the recorded {recorded}")]

@@ -10,9 +10,9 @@
 //! - Probes, confirmations, polls, digests and life cycle messages bypass the path. Each is sent at
 //!   once in its own datagram. So are the copies of a handover's overdue `Check` and `Checked`.
 //!
-//! Early builds of 0.1.0 and the low-level API do not support paths. A peer shows its support when
-//! it joins, or by answering a [`hello`]. Until then, broadcast messages are sent to it as plain
-//! datagrams. These are subject to the broadcast's flow control, but not to congestion control.
+//! A path opens when its peer joins, or answers a [`hello`]. Until then, broadcast messages are sent to
+//! that peer as plain datagrams.
+//! These are subject to the broadcast's flow control, but not to congestion control.
 //!
 //! # Which frames may overtake which
 //!
@@ -33,8 +33,7 @@
 //! | publications, `Lost`, long queries and answers, `Give`, `Poll`, the map, `WritesAsk`, collecting | nothing | |
 //!
 //! Nothing is inserted into a partly sent frame (`path-overtaking-2`). An urgent frame passes such
-//! a frame in an idle lane, which the receiver reassembles separately. Releases since 0.1.2 read
-//! any frame in any lane. If the peer is not known to read lanes, or no lane is idle, the urgent
+//! a frame in an idle lane, which the receiver reassembles separately. If no lane is idle, the urgent
 //! frame waits for the end of the partly sent frame.
 
 pub(crate) mod frame;
@@ -171,8 +170,8 @@ impl Transport {
         self.datagrams.send(now, to, &frame);
     }
 
-    /// Sends a frame on the path to each peer. The frame is lost if the peer does not support
-    /// paths, stops answering, or is far behind.
+    /// Sends a frame on the path to each peer. The frame is lost if the peer stops answering, or is far
+    /// behind.
     pub(crate) fn send_bulk(&mut self, now: Duration, to: &[SocketPeer], class: Class, bulk: Bulk) {
         if class == Class::Repair {
             self.repair_bytes += bulk.len() as u64;
@@ -184,23 +183,15 @@ impl Transport {
         }
     }
 
-    /// Like [`send_bulk`](Self::send_bulk), for an urgent frame. `reads_lanes` says whether a peer
-    /// is known to support lanes.
-    pub(crate) fn send_urgent(
-        &mut self,
-        now: Duration,
-        to: &[SocketPeer],
-        bulk: &Bulk,
-        reads_lanes: impl Fn(SocketPeer) -> bool,
-    ) {
+    /// Like [`send_bulk`](Self::send_bulk), for an urgent frame.
+    pub(crate) fn send_urgent(&mut self, now: Duration, to: &[SocketPeer], bulk: &Bulk) {
         for &peer in to {
             self.send_hello(now, peer);
-            self.paths.push_urgent(now, peer, bulk, || reads_lanes(peer));
+            self.paths.push_urgent(now, peer, bulk);
         }
     }
 
-    /// Sends a frame in a lane, or returns `false` if the lane is full. The peer must support
-    /// lanes.
+    /// Sends a frame in a lane, or returns `false` if the lane is full.
     pub(crate) fn send_in_lane(
         &mut self,
         now: Duration,

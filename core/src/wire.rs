@@ -95,6 +95,7 @@ pub struct Header {
 
 /// Why a datagram is not a frame for this node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Malformed {
     /// The datagram does not begin with [`MAGIC`].
     #[error("it lacks the magic number of a rumormill frame")]

@@ -6,18 +6,20 @@ use std::net::SocketAddr;
 
 use libfuzzer_sys::fuzz_target;
 use rumormill_core::SocketPeer;
+use rumormill_core::driver::session::{Opened, Sessions};
 use rumormill_core::wire::{Label, VERSION};
-use rumormill_tokio::sealing::{Opened, Sealing};
 
 fuzz_target!(|input: &[u8]| {
     let keys = "01".repeat(32).parse().expect("a key");
-    receive(Sealing::with_secret(&keys, Label::default(), &[1; 32]), input);
-    receive(Sealing::without_key(Label::default()), input);
+    for keys in [Some(&keys), None] {
+        let node = Sessions::new(keys, Label::default(), &[1; 32]);
+        receive(node.expect("this build encrypts"), input);
+    }
 });
 
-fn receive(mut node: Sealing, input: &[u8]) {
+fn receive(mut node: Sessions, input: &[u8]) {
     let source = SocketAddr::from(([192, 0, 2, 1], 7));
-    node.greet(SocketPeer::contact(source));
+    node.connect(SocketPeer::contact(source));
     let mut rest = input;
     while let Some((&length, after)) = rest.split_first() {
         let (datagram, after) = after.split_at(after.len().min(length.into()));
@@ -26,7 +28,7 @@ fn receive(mut node: Sealing, input: &[u8]) {
         let mut datagram = [&[b'r', b's', VERSION], datagram].concat();
         let opened = node.open(&mut datagram, source);
         assert!(!matches!(opened, Ok(Opened::Frame(_))), "there is no session");
-        if let Ok(Opened::Greeting { reply: Some(reply) }) = opened {
+        if let Ok(Opened::Handshake { reply: Some(reply) }) = opened {
             assert!(reply.len() <= datagram.len(), "the other node has not answered");
         }
     }

@@ -5,8 +5,9 @@
 use libfuzzer_sys::fuzz_target;
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::{gauges, map, queries, topics};
-use rumormill_core::stacks::{broadcast, member, overlay, size_estimator, standard};
+use rumormill_core::protocols::{gauges, map, periodic_gossip, queries, topics};
+use rumormill_core::rumor::Rumor;
+use rumormill_core::stacks::{overlay, size_estimator, standard};
 use rumormill_core::unstable::{handover, path};
 use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
 
@@ -24,8 +25,8 @@ fuzz_target!(|rest: &[u8]| {
     // The header of a frame without a label.
     let datagram = [&[b'r', b'm', VERSION, 0, 1, 0], rest].concat().into();
     check::<standard::Message<SocketPeer>>(&datagram);
-    check::<member::Message<SocketPeer>>(&datagram);
-    check::<broadcast::Message<SocketPeer>>(&datagram);
+    check::<Rumor<SocketPeer>>(&datagram);
+    check::<periodic_gossip::Message<SocketPeer>>(&datagram);
     check::<overlay::Message<SocketPeer>>(&datagram);
     check::<size_estimator::Message<SocketPeer>>(&datagram);
     check::<map::Message<SocketPeer>>(&datagram);

@@ -38,8 +38,6 @@ use bytes::Bytes;
 
 pub use files::{Files, Limits, OpenError};
 pub use memory::{LeftOut, MAX_TITLES, Memory};
-#[doc(hidden)]
-pub use responder::{QueryCounters as Asked, QueryResponder as Desk};
 pub use responder::{QueryCounters, QueryResponder, RefusedQueries};
 pub use words::Words;
 
@@ -69,6 +67,7 @@ pub struct Found {
 
 /// Why a query is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum QueryError {
     /// The query is not valid UTF-8.
     #[error("a query must be text in UTF-8")]

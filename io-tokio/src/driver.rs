@@ -7,9 +7,14 @@
 //! [`spawn`] takes a [`Config`], runs the sans-IO [`Driver`](rumormill_core::driver::Driver) in a
 //! task, and returns a [`Handle`]. To encrypt the traffic, start with [`Bound`] instead.
 
+mod config;
+mod handle;
+mod notice_queue;
+mod spawn;
+mod task;
+
 pub use rumormill_core::driver::{Counters, Loss, Recording};
 
-pub use crate::handle::{
-    Aborted, Bound, Config, ConfirmDelivery, Finished, Handle, KeysError, Notices, RequestError,
-    SendError, Stopped, rotation, spawn,
-};
+pub use config::Config;
+pub use handle::{Aborted, Finished, Handle, Notices, RequestError, Stopped};
+pub use spawn::{Bound, spawn};

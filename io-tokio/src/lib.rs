@@ -35,7 +35,6 @@
 pub mod catalogue;
 pub mod cluster;
 pub mod driver;
-mod handle;
 mod latch;
 mod log;
 mod net;
@@ -50,6 +49,7 @@ pub use net::bind::SpawnError;
 pub use sent::Sent;
 pub use storage::keys::{
     Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
+    read_key_file, write_key_file,
 };
 pub use system::epoch_now;
 
@@ -58,16 +58,4 @@ pub use system::epoch_now;
 pub use self::{
     log::warn_of_missing_key,
     text::{NotText, decode_text},
-};
-
-// The former paths of the low-level driver, kept for compatibility.
-#[doc(hidden)]
-pub use handle::{
-    Aborted, Bound, Config, ConfirmDelivery, ConfirmDelivery as Proving, Finished, Handle,
-    KeysError, Notices, RequestError, SendError, Stopped, rotation, sealing, spawn,
-};
-#[doc(hidden)]
-pub use rumormill_core::driver::{
-    Counters, FrameFilter as Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording,
-    Refusals, Refused, SendFailures, Work,
 };

@@ -9,6 +9,9 @@ use rumormill_core::keys::KeyRing;
 /// The log target of a node's task.
 pub(crate) const TARGET: &str = "rumormill_tokio::driver";
 
+/// The log target of all warnings.
+pub(crate) const WARNINGS: &str = "rumormill_tokio::warnings";
+
 pub(crate) fn keys_changed(by: SocketPeer, ring: &KeyRing) {
     let by = by.address();
     let keys = ring.ids();
@@ -19,7 +22,7 @@ pub(crate) fn keys_changed(by: SocketPeer, ring: &KeyRing) {
 pub fn warn_of_missing_key(address: SocketAddr) {
     if is_on_network(address) {
         tracing::warn!(
-            target: "rumormill_tokio::warnings",
+            target: WARNINGS,
             "this node listens on {address} without a key, so any host that reaches it can read and forge messages; \
              start all nodes of the cluster with the same key"
         );

@@ -1,16 +1,14 @@
-//! The progress of a confirmed send. Used by both `Cluster` and the low-level `Handle`.
+//! The progress of a confirmed send.
 //!
 //! A message's *reach* is the number of recipients known to have it. The sender either counts their
 //! acknowledgements, or infers the number from a random sample of them.
 
-use std::fmt::Debug;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::time::Duration;
 
 use rumormill_core::SocketPeer;
 use rumormill_core::reach::{Millionths, Outcome, Reach};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::runtime::Runtime;
 
@@ -22,14 +20,9 @@ pub struct Sent {
     since: Instant,
     /// For how long acknowledgements are counted.
     counted_for: Duration,
-    /// The node's runtime, which provides timers to callers outside tokio. With `None`, the
-    /// caller's runtime is used.
-    runtime: Option<Runtime>,
-    _guard: Option<Box<dyn Guard>>,
+    /// The node's runtime, which provides timers to callers outside tokio.
+    runtime: Runtime,
 }
-
-/// What a driver releases when a [`Sent`] is dropped.
-pub(crate) trait Guard: Debug + Send + Sync + UnwindSafe + RefUnwindSafe {}
 
 pub(crate) type Receiver = watch::Receiver<Progress>;
 
@@ -46,18 +39,10 @@ pub(crate) struct Progress {
 
 impl Sent {
     /// A message that has just left, and whose outcome comes within `timeout`.
-    pub(crate) fn new(
-        progress: Receiver,
-        timeout: Duration,
-        guard: Option<Box<dyn Guard>>,
-    ) -> Self {
+    pub(crate) fn new(progress: Receiver, timeout: Duration, runtime: Runtime) -> Self {
         // The protocol counts late acknowledgements for one more timeout.
         let counted_for = timeout.saturating_mul(2);
-        Self { progress, since: Instant::now(), counted_for, runtime: None, _guard: guard }
-    }
-
-    pub(crate) fn timed_by(self, runtime: &Runtime) -> Self {
-        Self { runtime: Some(runtime.clone()), ..self }
+        Self { progress, since: Instant::now(), counted_for, runtime }
     }
 
     /// The sequence number of the message.
@@ -80,11 +65,7 @@ impl Sent {
             progress.wait_for(|progress| progress.reach().is_at_least(share)).await.is_ok()
         };
         let left = self.counted_for.saturating_sub(self.since.elapsed());
-        let reached = match &self.runtime {
-            Some(runtime) => runtime.timeout(left, reached),
-            None => timeout(left, reached),
-        };
-        reached.await.unwrap_or(false)
+        self.runtime.timeout(left, reached).await.unwrap_or(false)
     }
 
     /// Waits for the outcome, which comes within the timeout. If the node stops first, it is [`Outcome::Open`].

@@ -4,6 +4,7 @@ use zeroize::Zeroizing;
 
 /// The error of [`decode_text`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum NotText {
     /// The file contains NUL bytes, as UTF-16 without a byte-order mark does.
     #[error(

@@ -10,6 +10,7 @@ mod early;
 mod exact;
 mod exhaustive;
 mod histories;
+mod incomplete;
 mod liveness;
 mod model;
 mod orders;
@@ -37,6 +38,7 @@ use rumormill_core::{Durable, Peer, Protocol};
 
 pub use crate::world::transitions::assumptions::Delays;
 pub use exact::Probabilities;
+pub use incomplete::Incomplete;
 pub use report::{CheckError, Counterexample};
 pub use summary::Summary;
 pub use timings::Timings;
@@ -409,8 +411,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         } else if self.calls.specification.is_none() && self.properties.is_empty() {
             return Err(CheckError::NoProperties);
         }
-        let is_supported =
-            |kind: PropertyKind| kind.is_safety() || kind == PropertyKind::AgainIfFair;
+        let is_supported = |kind: PropertyKind| kind.is_safety() || kind.is_recurring();
         let unsupported = self.properties.iter().find(|it| !is_supported(it.kind));
         unsupported.map_or(Ok(()), |it| Err(CheckError::UnsupportedKind(it.name)))
     }
@@ -460,11 +461,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     fn summary(&self, covered: Covered) -> Summary {
-        let linearizable = self
-            .calls
-            .specification
-            .iter()
-            .map(|_| title(LINEARIZABLE, PropertyKind::Always, false));
+        let linearizable =
+            self.calls.specification.iter().map(|_| title(LINEARIZABLE, PropertyKind::Always));
         let is_checked = |property: &&ClusterProperty<P, X>| match covered {
             Covered::States(_) => true,
             Covered::Walks(_) => property.kind.is_safety(),

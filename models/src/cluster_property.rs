@@ -42,9 +42,6 @@ thread_local! {
 pub struct ClusterProperty<P: Peer, X: Protocol<P>> {
     pub(crate) name: &'static str,
     pub(crate) kind: PropertyKind,
-    /// Whether the predicate must eventually stay true ("eventually always"). Such a property has
-    /// the kind `AgainIfFair`, which on its own would let the predicate become false again.
-    pub(crate) must_last: bool,
     /// Whether the property assumes a random scheduler, instead of any fair one.
     pub(crate) is_random: bool,
     /// The messages that must cease, for an "eventually silent" property. Its `holds` is always true.
@@ -63,35 +60,24 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
         kind: PropertyKind,
         holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self {
-            name,
-            kind,
-            must_last: false,
-            is_random: false,
-            silenced: None,
-            holds: Arc::new(holds),
-        }
+        Self { name, kind, is_random: false, silenced: None, holds: Arc::new(holds) }
     }
 
     /// Convergence: under fairness, the predicate becomes true and stays true, with probability 1.
-    ///
-    /// This is stronger than [`AgainIfFair`](PropertyKind::AgainIfFair), which also accepts a
-    /// predicate that alternates between true and false for ever. [Random runs](crate::random)
-    /// check only `AgainIfFair`, and a [`Verdict`](crate::explore::Verdict) reports `AgainIfFair`
-    /// as the kind.
+    /// This is the kind [`PropertyKind::EventuallyAlways`].
     #[doc(alias("convergence", "persistence"))]
     pub fn eventually_always(
         name: &'static str,
         holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self { must_last: true, ..Self::new(name, PropertyKind::AgainIfFair, holds) }
+        Self::new(name, PropertyKind::EventuallyAlways, holds)
     }
 
     pub(crate) fn title(&self) -> String {
         match self.is_random {
             _ if self.silenced.is_some() => format!("eventually silent: {}", self.name),
             true => format!("eventually always, under random scheduling: {}", self.name),
-            false => title(self.name, self.kind, self.must_last),
+            false => title(self.name, self.kind),
         }
     }
 }
@@ -103,12 +89,7 @@ impl<X: Protocol<ModelPeer>> ClusterProperty<ModelPeer, X> {
         self,
         cluster: for<'a> fn(&'a Snapshot<'_, Y, A>) -> ClusterState<'a, ModelPeer, X>,
     ) -> Property<Y, A> {
-        Property::new(self.name, self.kind, move |at| {
-            if self.must_last {
-                at.ask_to_last();
-            }
-            (self.holds)(&cluster(at))
-        })
+        Property::new(self.name, self.kind, move |at| (self.holds)(&cluster(at)))
     }
 }
 

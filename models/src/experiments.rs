@@ -56,13 +56,6 @@ pub use sweeps::shard::{NotAShard, Shard};
 pub(crate) use sweeps::sweep::in_parallel;
 pub use sweeps::sweep::{Progress, Sweep};
 
-// The former names of renamed types, kept for compatibility.
-#[doc(hidden)]
-pub use self::{
-    BuiltinExperiment as Named, PointResults as At, SearchSetting as Surroundings,
-    Topology as Known,
-};
-
 /// The length of one protocol period in the experiments on overlays, in units of simulated time. A
 /// tick, the unit of the protocols' timers, has 1,000 such units.
 pub const OVERLAY_PERIOD: u64 = protocols::overlay::SPAN as u64;

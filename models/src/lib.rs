@@ -41,16 +41,6 @@ pub use peer::ModelPeer;
 pub use renaming::sorted;
 pub use simulation::{plot, simulate};
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use erased as posed;
-
-/// Former paths of items of [`world`], kept for compatibility.
-#[doc(hidden)]
-pub mod story {
-    pub use crate::world::{Execution, ExecutionError, Story, Untold, tell};
-}
-
 /// An exact probability. Print it with `{}`: `2/3`.
 pub type Weight = num_rational::Ratio<u128>;
 

@@ -20,13 +20,12 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 /// `cargo demo` sets this environment variable to shorten its build. Only the suites of periodic
 /// gossip are then compiled, since the demo runs one of them.
 ///
-/// A Cargo feature would not work. A feature must not remove items. A default feature that adds the
-/// other suites would break existing programs that turn off the default features.
+/// The switch removes items, which a Cargo feature must not do: `--all-features` would then build a
+/// command that lacks most suites.
 const DEMO_ONLY: &str = "SUITES_FOR_RUMORMILL_DEMO";
 
 /// The protocols whose seeded copies `src/framework/spreaders.rs` needs, even for the demo.
-const DEMO_FILES: [&str; 3] =
-    ["protocols/periodic_gossip.rs", "protocols/renyi_erdos.rs", "stacks/broadcast.rs"];
+const DEMO_FILES: [&str; 2] = ["protocols/periodic_gossip.rs", "protocols/renyi_erdos.rs"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=src/bugs");

@@ -39,9 +39,9 @@ fn a_property_names_the_bug_that_it_catches() {
     assert!(people.out.contains(elsewhere), "{people:?}");
     let document = finish(&["check", "push-finite-3", "--json"]).json();
     let properties = document[0]["properties"].as_array().expect("a list");
-    let here = properties.iter().find(|property| property["name"] == "somebody never learns");
-    let here = here.expect("the released name");
-    assert_eq!(here["claim"], "a live node never delivers the rumor");
+    let claim = "a live node never delivers the rumor";
+    let here = properties.iter().find(|property| property["claim"] == claim).expect("a property");
+    assert_eq!(here["name"], claim);
     let catch = serde_json::json!({ "bug": "stays_hot_for_ever", "suite": "push-finite-3" });
     assert_eq!(here["catches"], catch);
     assert!(properties.iter().all(|property| property["catches"].is_object()), "{document}");
@@ -59,13 +59,9 @@ fn reports(suite: &str) -> (String, String, serde_json::Value) {
 }
 
 #[test]
-fn a_vacuous_property_is_neither_shown_nor_counted_but_keeps_its_name_in_json() {
+fn text_page_and_json_count_the_same_properties() {
     let (text, page, report) = reports("renyi-erdos-coin-3");
-    let vacuous = &report["properties"][3];
-    assert_eq!(vacuous["name"], "views and buffers are bounded");
-    assert!(vacuous["catches"].is_null(), "{vacuous}");
-    let claim = vacuous["claim"].as_str().expect("a claim");
-    assert!(!text.contains(claim) && !page.contains(claim), "{text}");
+    assert_eq!(report["properties"].as_array().map(Vec::len), Some(3));
     assert!(text.contains("3 properties in") && text.contains("(1 \"always\")"), "{text}");
     assert!(page.contains("properties hold</dt><dd class=\"\">3<small> of 3"), "{page}");
 }

@@ -66,22 +66,6 @@ fn the_short_help_of_run_has_a_line_for_each_everyday_flag() {
 }
 
 #[test]
-fn earlier_names_are_only_in_the_long_help() {
-    for (subcommand, earlier, current) in [
-        ("run", "--upkeep-ms", "--probe-interval"),
-        ("run", "--period-ms", "--gossip-interval"),
-        ("run", "--hot", "--stall-timeout"),
-        ("send", "--doubt", "--error-probability"),
-        ("search", "--for-ms", "--within"),
-        ("search", "--join-ms", "--join-timeout"),
-    ] {
-        let [short, long] = ["-h", "--help"].map(|flag| finish(&[subcommand, flag]).out);
-        assert!(short.contains(current) && !short.contains(earlier), "{short}");
-        assert!(long.contains(current) && long.contains(earlier), "{long}");
-    }
-}
-
-#[test]
 fn every_shell_gets_a_script_with_the_subcommands_of_this_build() {
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         let script = finish(&["completions", shell]);

@@ -89,7 +89,8 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
 
     let (mut a, at_a) = node(&["--key-file", path, "--json"]);
     let (mut b, _) = node(&["--config", settings.to_str().expect("text"), "--join", &at_a]);
-    let mut c = command(&["run", "--join", &at_a, "--period-ms", "50", "--upkeep-ms", "50"]);
+    let mut c =
+        command(&["run", "--join", &at_a, "--gossip-interval", "50ms", "--probe-interval", "50ms"]);
     c.env("RUMORMILL_KEY", key.trim_end());
     let mut c = Running::of(c);
     let (mut stranger, _) = node(&["--join", &at_a]);

@@ -11,6 +11,7 @@ mod cluster;
 mod counter;
 #[cfg(feature = "command")]
 mod demo;
+mod earlier_names;
 #[cfg(feature = "command")]
 mod exact;
 #[cfg(feature = "command")]

@@ -6,8 +6,9 @@ use std::process::Command;
 use std::time::Instant;
 use std::{env, fs, thread};
 
+use rumormill::cluster::hosting::Exclusion;
 use rumormill::cluster::{Cluster, Event, Events, MAX_MESSAGE};
-use rumormill::node::KeyRing;
+use rumormill::node::read_key_file;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
@@ -15,7 +16,6 @@ use tokio::time::timeout;
 use crate::counter::{Add, Counter};
 use crate::ledger::{Ledger, Op};
 use crate::process::{LIMIT, Running, finish, folder, piped};
-use rumormill::cluster::hosting::Exclusion;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -45,16 +45,6 @@ fn released() -> PathBuf {
     fs::canonicalize(path).expect("the released command")
 }
 
-/// Whether a command has the map, topics, queries and statistics. Only early 0.1.0 lacks them.
-fn has_services(program: &Path) -> bool {
-    accepts(program, &["kv"])
-}
-
-fn accepts(program: &Path, arguments: &[&str]) -> bool {
-    let arguments = [arguments, &["--help"]].concat();
-    Agent::launch(program, Path::new("."), &arguments).finish().code == Some(0)
-}
-
 /// Folders with copies of one key.
 fn homes<const N: usize>(test: &str) -> [PathBuf; N] {
     let key = folder(test).join("key");
@@ -66,7 +56,7 @@ fn homes<const N: usize>(test: &str) -> [PathBuf; N] {
     })
 }
 
-/// `rumormill run`, of this or another release.
+/// `rumormill run`, of this tree or of the latest release.
 struct Agent {
     program: PathBuf,
     home: PathBuf,
@@ -212,7 +202,7 @@ fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> R
     }
     mixed.exchange(MAX_MESSAGE)?;
 
-    let stored = |home: &PathBuf| KeyRing::read(&home.join("group.key")).expect("keys").ids();
+    let stored = |home: &PathBuf| read_key_file(&home.join("group.key")).expect("keys").ids();
     for coordinator in 0..3 {
         let before = stored(&homes[0]);
         match mixed.agents.get(coordinator) {
@@ -232,9 +222,6 @@ fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> R
 /// Each release joins through the other, copies its map, and uses each service while the other serves it.
 #[test]
 fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
-    if !has_services(&released()) {
-        return Ok(());
-    }
     let (old, new) = (released(), PathBuf::from(THIS_COMMAND));
     let long = "0123456789".repeat(10_000);
     for programs in [[&old, &new], [&new, &old]] {
@@ -259,25 +246,6 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
             let members = asker.call(&["members"], "");
             let line = members.lines().find(|it| it.starts_with(&format!("{} ", other.address)));
             assert!(line.is_some_and(|it| it.contains(version.trim())), "{members}");
-            let lacking =
-                members.lines().filter_map(|it| it.split_once("lacks ")?.1.split_once(')'));
-            let is_later = |it| {
-                [
-                    "collecting",
-                    "forwarding",
-                    "hosting",
-                    "moving",
-                    "multiplexing",
-                    "overtaking",
-                    "reachability",
-                    "relaying",
-                    "turnover",
-                    "currency",
-                    "watermarks",
-                ]
-                .contains(&it)
-            };
-            assert!(lacking.flat_map(|it| it.0.split(", ")).all(is_later), "{members}");
         }
         let [one, other] = agents.each_ref().map(|agent| agent.call(&["--version"], ""));
         assert_eq!(one == other, old == fs::canonicalize(&new)?, "each release has its version");
@@ -299,7 +267,7 @@ fn use_services(asker: &Agent, other: &Agent, payload: &str) -> Result {
     subscriber.wait_for_stderr("subscribed to");
     assert!(confirmed(&["publish", &format!("{}.a", other.address)], payload).contains("1 of 1"));
     assert!(subscriber.wait_for_stdout("\t").contains(payload));
-    // These lines form batches, which not every release can read.
+    // These lines form batches.
     let lines = String::from_iter((0..300).map(|number| format!("<{number}>\n")));
     asker.call(&["publish", &format!("{}.a", other.address), "--lines"], &lines);
     lines
@@ -317,17 +285,12 @@ fn use_services(asker: &Agent, other: &Agent, payload: &str) -> Result {
     Ok(())
 }
 
-/// If the release has zones, its two members share a relay tree. The third subscriber runs the
-/// current command, and gets whole batches.
+/// The two released members share a relay tree. The third subscriber runs the current command.
 #[test]
 fn released_nodes_get_a_stream_on_many_topics_in_order() -> Result {
-    if !has_services(&released()) {
-        return Ok(());
-    }
-    let (homes, zone) = (homes::<3>("mixed-topics"), ["--zone=far"]);
-    let zone = if accepts(&released(), &["run", zone[0]]) { &zone[..] } else { &[] };
-    let seed = Agent::start(THIS_COMMAND.into(), &homes[0], zone);
-    let flags = [zone, &["--join", &seed.address]].concat();
+    let homes = homes::<3>("mixed-topics");
+    let seed = Agent::start(THIS_COMMAND.into(), &homes[0], &["--zone=far"]);
+    let flags = ["--zone=far", "--join", &seed.address];
     let [one, other] = [1, 2].map(|home| Agent::start(released(), &homes[home], &flags));
     let node = Cluster::builder().key_file(homes[0].join("group.key")).seed(&seed.address);
     let (runtime, mut agents) = (Runtime::new()?, [seed, one, other]);
@@ -353,82 +316,6 @@ fn released_nodes_get_a_stream_on_many_topics_in_order() -> Result {
     agents.iter().try_for_each(Agent::assert_decoded_all)
 }
 
-/// Only release f6fc386 has no map.
-#[test]
-fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
-    if has_services(&released()) {
-        return Ok(());
-    }
-    let homes = homes::<5>("mixed-map");
-    let seed = Agent::start(released(), &homes[0], &["--log-level", "debug"]);
-    let flags = ["--join", &seed.address, "--log-level", "debug"];
-    let old = Agent::start(released(), &homes[1], &flags);
-    let mut new = [2, 3].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags[..2]));
-    new.iter_mut().for_each(|agent| drop(agent.node.wait_for_stderr("has 4 nodes")));
-
-    new[0].call(&["kv", "put", "early", "1"], "");
-    let late = Agent::start(THIS_COMMAND.into(), &homes[4], &flags[..2]);
-    for agent in [&new[1], &late] {
-        agent.begin(&["kv", "watch"]).wait_for_stdout("put\tearly\t1");
-    }
-    [&seed, &old].into_iter().try_for_each(Agent::assert_decoded_all)?;
-    let log = old.node.end("TERM").err;
-    assert!(!log.contains("WARN") && !log.contains("unknown"), "{log}");
-    new[0].node.wait_for_stderr("left: ");
-
-    let put = |flag| {
-        Agent::launch(&new[0].program, &new[0].home, &["kv", "put", "a", "1", "--json", flag])
-    };
-    assert_eq!(put("--at-least=3").finish().json()["outcome"], "met");
-    let all = put("--within=2s").finish().json();
-    assert_eq!((&all["have"], &all["silent"]), (&json!(3), &json!([seed.address])), "{all}");
-    assert!(all["outcome"] == "missed" && all["unsupported"] == all["silent"], "{all}");
-    for unknown in [&["kv", "list"][..], &["send", "--processed", "--share=1", "a"]] {
-        let refused = Agent::launch(&late.program, &seed.home, unknown).finish();
-        assert!(refused.error().contains("another release"), "{refused:?}");
-    }
-    Ok(())
-}
-
-/// Only release f6fc386 lacks these services.
-#[test]
-fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_lacking_them()
--> Result {
-    if has_services(&released()) {
-        return Ok(());
-    }
-    let homes = homes::<3>("mixed-services");
-    let old = Agent::start(released(), &homes[0], &["--name", "old"]);
-    let flags = ["--join", &old.address, "--hot", "2"];
-    let mut new = [1, 2].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags));
-    new.iter_mut().for_each(|agent| drop(agent.node.wait_for_stderr("has 3 nodes")));
-    let launch = |node: usize, line: &str| {
-        Agent::launch(&new[node].program, &new[node].home, &Vec::from_iter(line.split(' ')))
-    };
-
-    let mut subscriber = launch(0, "subscribe a");
-    subscriber.wait_for_stderr("subscribed to");
-    let published = launch(1, "publish a hello --share 1").finish();
-    assert!(published.code == Some(0) && published.out.contains("1 of 1"), "{published:?}");
-    assert!(published.out.contains(&format!("by the release of {} (old)", old.address)));
-    subscriber.wait_for_stdout("a\thello");
-
-    new[0].call(&["gauge", "set", "a", "1"], "");
-    for line in ["query a --within 2s", "stats a"] {
-        let asked = launch(1, line).finish();
-        assert!(asked.code == Some(4) && asked.out.contains("silent: old"), "{asked:?}");
-        assert!(asked.out.contains("2 of 3 members answered"), "{asked:?}");
-        assert!(asked.out.contains("not supported by the release of old"), "{asked:?}");
-    }
-    let members = new[0].call(&["members"], "");
-    let lacks = "old  (earlier release; lacks collecting, currency, forwarding, hosting, map, ";
-    assert!(members.contains(lacks), "{members}");
-    new[1].node.wait_for_stderr("(old) lacks the capability `queries`");
-    let log = old.node.end("TERM").err;
-    assert!(!log.contains("WARN"), "{log}");
-    Ok(())
-}
-
 #[test]
 fn a_node_skips_the_history_of_a_released_one() -> Result {
     skip_history("mixed-history", released(), THIS_COMMAND.into())
@@ -445,10 +332,7 @@ fn a_hosted_protocol_runs_beside_a_released_node_and_sends_it_nothing_new() -> R
         let b = node.join().await?.protocol::<Counter<_>>("counter")?;
         a.request(Add(2)).await?;
         assert_eq!(timeout(LIMIT, b.notices().next()).await?, Some(Ok(2)));
-        // Hosting came in the same release as `--zone`.
-        let can_host = accepts(&released(), &["run", "--zone", "a"]);
-        let reason = if can_host { Exclusion::NotHosted } else { Exclusion::Unsupported };
-        assert_eq!(Vec::from_iter(a.status().others.iter().map(|it| it.1)), [reason]);
+        assert_eq!(Vec::from_iter(a.status().others.iter().map(|it| it.1)), [Exclusion::NotHosted]);
         Result::Ok(())
     })?;
     let status: Value = serde_json::from_str(&old.call(&["status", "--json"], ""))?;
@@ -458,9 +342,6 @@ fn a_hosted_protocol_runs_beside_a_released_node_and_sends_it_nothing_new() -> R
 
 #[test]
 fn a_released_node_opens_the_directory_of_a_durable_protocol_and_keeps_its_state() -> Result {
-    if !has_services(&released()) {
-        return Ok(());
-    }
     let ([home], runtime) = (homes("mixed-durable"), Runtime::new()?);
     let add = async |amount| {
         let node = Cluster::builder().name("a").data_dir(home.join("data"));
@@ -480,12 +361,8 @@ fn a_released_node_opens_the_directory_of_a_durable_protocol_and_keeps_its_state
     Ok(())
 }
 
-/// Releases before 0.1.1 lack `--skip-history`.
 #[test]
 fn a_released_node_skips_the_history() -> Result {
-    if !accepts(&released(), &["run", "--skip-history"]) {
-        return Ok(());
-    }
     skip_history("mixed-history-released", THIS_COMMAND.into(), released())
 }
 
@@ -506,9 +383,8 @@ fn skip_history(test: &str, seed: PathBuf, late: PathBuf) -> Result {
 
 #[test]
 fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
-    let (homes, off) = (homes::<4>("mixed-secrecy"), ["--forward-secrecy=off"]);
-    let flags = if accepts(&released(), &["run", off[0]]) { &off[..] } else { &[] };
-    let old = Agent::start(released(), &homes[0], flags);
+    let homes = homes::<4>("mixed-secrecy");
+    let old = Agent::start(released(), &homes[0], &["--forward-secrecy=off"]);
     let join = |home: &Path, mode| {
         Agent::start(
             THIS_COMMAND.into(),
@@ -529,7 +405,5 @@ fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
     old.assert_decoded_all()?;
     let flags = ["--join", &new.address, "--forward-secrecy=require"];
     await_line(&Agent::start(THIS_COMMAND.into(), &homes[3], &flags));
-    // The last node answers the released node's Hello with a Reject, which early 0.1.0 cannot
-    // decode.
-    if has_services(&old.program) { old.assert_decoded_all() } else { Ok(()) }
+    old.assert_decoded_all()
 }

@@ -56,7 +56,15 @@ impl Nodes {
 
     /// Starts a node with short periods, and does not wait until it listens.
     fn start_node(&self, arguments: &[&str]) -> Running {
-        let common = ["run", "--bind", "127.0.0.1:0", "--period-ms", "50", "--upkeep-ms", "50"];
+        let common = [
+            "run",
+            "--bind",
+            "127.0.0.1:0",
+            "--gossip-interval",
+            "50ms",
+            "--probe-interval",
+            "50ms",
+        ];
         self.start(&[&common[..], arguments].concat())
     }
 
@@ -351,7 +359,8 @@ fn bad_requests_get_the_reason_and_the_node_runs_on() {
 #[test]
 fn both_sides_report_a_long_separation() {
     let nodes = Nodes::of("separated-nodes");
-    let run = ["run", "--bind", "127.0.0.1:0", "--period-ms", "1", "--upkeep-ms", "50"];
+    let run =
+        ["run", "--bind", "127.0.0.1:0", "--gossip-interval", "1ms", "--probe-interval", "50ms"];
     let mut a = nodes.start(&run);
     let at_a = address(&mut a);
     let mut b = nodes.start(&[&run[..], &["--join", &at_a]].concat());
@@ -396,7 +405,7 @@ fn the_number_of_threads_does_not_follow_the_number_of_processors() {
     send.wait_for_stdout("1 of 1");
     let mut events = start(&["events"]);
     events.wait_for_stderr("listening to");
-    let mut search = start(&["search", "x", "--via", &at, "--for-ms=60000", "--upkeep-ms=10000"]);
+    let mut search = start(&["search", "x", "--via", &at, "--within=60s", "--probe-interval=10s"]);
     search.wait_for_stderr("searching");
     let threads = [&node, &send, &events, &search].map(Running::threads);
     assert!(threads.iter().flatten().all(|&threads| threads <= 8), "{threads:?}");

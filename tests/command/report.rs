@@ -92,9 +92,7 @@ fn assert_names_everything(words: &str, reports: &Value) {
         assert_shown(&report["suite"]);
         assert_shown(&report["about"]);
         for property in report["properties"].as_array().expect("a list") {
-            let claim = property["claim"].as_str().expect("a text");
-            let is_vacuous = property["catches"].is_null();
-            assert_eq!(words.contains(claim), !is_vacuous, "{claim}");
+            assert_shown(&property["claim"]);
             assert_shown(&property["notion"]);
         }
         for bug in report["bugs"].as_array().expect("a list") {

@@ -15,7 +15,7 @@ mod terminal;
 
 /// A node on any free port of the loopback with short periods, and its address.
 pub(crate) fn node(arguments: &[&str]) -> (Running, String) {
-    let periods = ["--period-ms", "50", "--upkeep-ms", "50"];
+    let periods = ["--gossip-interval", "50ms", "--probe-interval", "50ms"];
     let common = [&["run", "--bind", "127.0.0.1:0"], &periods[..]].concat();
     let mut running = start(&[&common[..], arguments].concat());
     let address = address(&mut running);
@@ -185,7 +185,7 @@ fn a_node_with_a_closed_output_ends_with_an_error_and_saves_its_record() {
     let record = folder.join("node.trace").into_os_string().into_string().expect("ASCII");
     let (reader, writer) = io::pipe().expect("a pipe");
     drop(reader);
-    let mut unread = command(&["run", "--period-ms", "50", "--record", &record]);
+    let mut unread = command(&["run", "--gossip-interval", "50ms", "--record", &record]);
     unread.stdout(writer);
     let mut unread = Running::of(unread);
     let at = address(&mut unread);
@@ -226,8 +226,9 @@ fn settings_come_from_a_file_and_a_flag_overrides_it() {
     let (mut a, at_a) = node(&["--label", "filed", "--max-datagram", "600"]);
     let file = folder("settings").join("node.toml");
     let settings = format!(
-        "bind = \"127.0.0.1:0\"\njoin = [\"{at_a}\"]\nlabel = \"filed\"\nsize = 2\nmargin = -1\n\
-         view = 5\nupkeep_ms = 50\nperiod_ms = 50\nhot = 20\nmax_datagram = 600\nseed = 3\n"
+        "bind = \"127.0.0.1:0\"\njoin = [\"{at_a}\"]\nlabel = \"filed\"\nsize = 2\n\
+         fanout_margin = -1\nview = 5\nprobe_interval = '50ms'\ngossip_interval = '50ms'\n\
+         stall_timeout = '1s'\nmax_datagram = 600\nseed = 3\n"
     );
     fs::write(&file, &settings).expect("a file of the test");
     let path = file.to_str().expect("a path of ASCII");
@@ -247,7 +248,8 @@ fn a_node_joins_through_a_dead_address_as_soon_as_a_node_runs_there() {
     let (mut early, _) = node(&["--join", &at]);
     let said = early.wait_for_stderr("cannot join through ");
     assert!(said.contains(&at) && said.contains("keeps trying"), "{said}");
-    let mut late = start(&["run", "--bind", &at, "--upkeep-ms", "50", "--period-ms", "50"]);
+    let mut late =
+        start(&["run", "--bind", &at, "--probe-interval", "50ms", "--gossip-interval", "50ms"]);
     early.wait_for_stderr("joined: ");
     late.write_stdin(b"here I am\n");
     early.wait_for_stdout("here I am");
@@ -264,7 +266,8 @@ fn a_node_reports_that_all_neighbours_are_lost_and_that_it_has_joined_again() {
         first.signal(signal);
         drop(first.finish());
         last.wait_for_stderr(said);
-        let again = start(&["run", "--bind", &at, "--upkeep-ms", "50", "--period-ms", "50"]);
+        let again =
+            start(&["run", "--bind", &at, "--probe-interval", "50ms", "--gossip-interval", "50ms"]);
         last.wait_for_stderr("joined: ");
         last.end("TERM");
         again.end("TERM");
@@ -319,7 +322,7 @@ fn addresses_that_cannot_be_reached_are_refused() {
 fn a_node_ignores_its_own_address_in_its_list() {
     let (free, at) = node(&[]);
     free.end("TERM");
-    let periods = ["--period-ms", "50", "--upkeep-ms", "50"];
+    let periods = ["--gossip-interval", "50ms", "--probe-interval", "50ms"];
     let both = [&["run", "--bind", &at, "--join", &at], &periods[..]].concat();
     let mut first = start(&both);
     let said = first.wait_for_stderr("listening on ");
@@ -418,8 +421,7 @@ fn utf16(text: &str) -> Vec<u8> {
 fn settings_and_titles_are_read_as_windows_saves_them() {
     let folder = folder("windows");
     let (settings, titles) = (folder.join("node.toml"), folder.join("titles.txt"));
-    let text =
-        "label = \"büro\"\nbind = \"127.0.0.1:0\"\nshare_list = \"titles.txt\"\nupkeep_ms = 50\n";
+    let text = "label = \"büro\"\nbind = \"127.0.0.1:0\"\nshare_list = \"titles.txt\"\nprobe_interval = '50ms'\n";
     fs::write(&settings, utf16(text)).expect("a file of the test");
     fs::write(&titles, utf16("Straße\nοδος\n")).expect("a file of the test");
     let mut sharing = command(&["run", "--config", "node.toml"]);
@@ -428,8 +430,8 @@ fn settings_and_titles_are_read_as_windows_saves_them() {
     sharing.wait_for_stderr("sharing 2 titles from titles.txt");
     let at = address(&mut sharing);
     for (query, title) in [("STRASSE", "Straße"), ("ΟΔΟΣ", "οδος")] {
-        let search = ["search", query, "--via", &at, "--label", "büro", "--upkeep-ms", "50"];
-        let found = finish(&[&search[..], &["--mode", "rings", "--for-ms", "60000"]].concat());
+        let search = ["search", query, "--via", &at, "--label", "büro", "--probe-interval", "50ms"];
+        let found = finish(&[&search[..], &["--mode", "rings", "--within", "60s"]].concat());
         assert_eq!((found.code, found.out), (Some(0), format!("{title}  @ {at}  (hops 1)\n")));
     }
     sharing.end("TERM");
@@ -445,7 +447,7 @@ fn settings_and_titles_are_read_as_windows_saves_them() {
 
 #[test]
 fn a_value_that_is_wrong_is_named_with_its_range_or_form() {
-    let wrong: [(&[&str], &str); 13] = [
+    let wrong: [(&[&str], &str); 12] = [
         (&["--name", "a\nb"], "a control character"),
         (&["--tag", "role"], "such as role=web"),
         (&["--tag", "value=3"], "use --value"),
@@ -456,8 +458,7 @@ fn a_value_that_is_wrong_is_named_with_its_range_or_form() {
         (&["--view", "many"], "'many' for '--view <NODES>': give a whole number from 1 to 250"),
         (&["--view", "-1"], "'-1' for '--view <NODES>': give a whole number from 1 to 250"),
         (&["--size", "0"], "'0' for '--size <NODES>': give a whole number from 1 to"),
-        (&["--hot", "65536"], "give a whole number from 1 to 65535"),
-        (&["--upkeep-ms", "1s"], "'1s' for '--upkeep-ms <MS>': give a whole number from 1 to"),
+        (&["--probe-interval", "50"], "'50' for '--probe-interval <TIME>': "),
         (&["--value", "warm"], "give a number from -1000000000000 to 1000000000000"),
     ];
     for (flags, what) in wrong {

@@ -7,17 +7,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill::node::catalogue::{Desk, Memory};
-use rumormill::node::{Config, Handle, Notices, spawn};
+use rumormill::node::catalogue::{Memory, QueryResponder};
+use rumormill::node::driver::{Config, Handle, Notices, spawn};
 use rumormill::protocols::rendezvous::Rendezvous;
 use rumormill::protocols::search::{self, MAX_QUERY, Search};
 use rumormill::protocols::{reach, streams};
 use rumormill::reach::Millionths;
 use rumormill::stacks::delivery::Delivery;
 use rumormill::stacks::overlay::{self, Overlay};
-use rumormill::stacks::partial_view::Crowd;
+use rumormill::stacks::partial_view::PartialView;
 use rumormill::stacks::provider::Provider;
-use rumormill::stacks::size_estimator::{self, Census};
+use rumormill::stacks::size_estimator::{self, SizeEstimator};
 use rumormill::stacks::standard::{Notice, Request, Standard};
 use rumormill::wire::Label;
 use rumormill::{Epoch, Neighborhood, Node, SocketPeer, Ticks};
@@ -87,8 +87,16 @@ impl Library {
     /// Starts a search with these arguments.
     fn search(&self, arguments: &[&str]) -> Running {
         let via = self.address(NODES / 2);
-        let common =
-            ["search", "--overlay", "--label", "library", "--upkeep-ms", "500", "--via", &via];
+        let common = [
+            "search",
+            "--overlay",
+            "--label",
+            "library",
+            "--probe-interval",
+            "500ms",
+            "--via",
+            &via,
+        ];
         start(&[&common, arguments].concat())
     }
 }
@@ -143,10 +151,10 @@ fn member(contacts: Vec<SocketPeer>) -> Machine {
         silence: Millionths::ZERO,
         keys: u32::MAX,
     };
-    let crowd = Crowd::new(
+    let crowd = PartialView::new(
         NODES as u32,
         Overlay::new(overlay::Settings::keeping(VIEW, PERIOD), contacts.clone()),
-        Census::new(size_estimator::Settings::every(PERIOD, NODES as u32), 0),
+        SizeEstimator::new(size_estimator::Settings::every(PERIOD, NODES as u32), 0),
         Rendezvous::new(PERIOD, contacts),
     );
     let search = Search::new(search::Settings::over(VIEW, PERIOD));
@@ -154,10 +162,10 @@ fn member(contacts: Vec<SocketPeer>) -> Machine {
 }
 
 async fn answer(node: Arc<Handle<Machine>>, mut notices: Notices<Machine>, titles: Memory) {
-    let mut desk = Desk::of(titles);
+    let mut responder = QueryResponder::of(titles);
     while let Some(notice) = notices.next().await {
         if let Notice::Search(notice) = &notice
-            && let Some(request) = desk.hear(notice)
+            && let Some(request) = responder.hear(notice)
         {
             node.request(Request::Search(request)).await.expect("it runs");
         }
@@ -186,7 +194,7 @@ fn what_two_of_a_hundred_nodes_have_is_found_among_two_hundred_nodes_and_two_tho
     let library = Library::open();
     let wanted = ["blue", "--recall", "0.7", "--replicated", "0.02", "--size", "200", "--json"];
     let rings = ["blue", "--mode", "rings", "--enough", "4", "--degree", "16", "--json"];
-    let walks = ["shelf title", "--mode", "walk", "--hops", "8", "--json", "--for-ms", "60000"];
+    let walks = ["shelf title", "--mode", "walk", "--hops", "8", "--json", "--within", "60s"];
     // The searches run concurrently, since each of them mostly waits.
     let everywhere = library.search(&["BLUE train", "--degree", "16"]);
     let [wanted, rings] = [&wanted[..], &rings].map(|all| library.search(all));
@@ -217,7 +225,7 @@ fn what_two_of_a_hundred_nodes_have_is_found_among_two_hundred_nodes_and_two_tho
     // These searches end early, so they run last. A client forwards the queries of other clients,
     // whose hits are lost if it has left.
     let mut walking = library.search(&walks);
-    let nothing = library.search(&["no such title", "--for-ms", "500", "--json"]);
+    let nothing = library.search(&["no such title", "--within", "500ms", "--json"]);
     walking.wait_for_stderr("shelf ");
     let document = walking.end("TERM").json();
     assert_eq!(document["end"], "interrupted");
@@ -263,8 +271,8 @@ fn the_files_of_a_folder_and_the_lines_of_a_list_are_found_and_the_traces_replay
     let (of_files, at_files) = sharing(&at_asking, &["--share", files], &traces[0]);
     let (of_list, at_list) = sharing(&at_asking, &["--share-list", list, "--json"], &traces[1]);
 
-    let words = ["blue", "--mode", "rings", "--enough", "2", "--for-ms", "60000"];
-    let via = ["search", "--via", &at_files, "--via", &at_list, "--upkeep-ms", "100"];
+    let words = ["blue", "--mode", "rings", "--enough", "2", "--within", "60s"];
+    let via = ["search", "--via", &at_files, "--via", &at_list, "--probe-interval", "100ms"];
     let found = finish(&[&via[..], &words].concat());
     assert_eq!(found.code, Some(0), "{found:?}");
     let titles = |line: &str| line.rsplit_once("  (").expect("how far away it is").0.to_owned();
@@ -323,7 +331,7 @@ fn a_node_that_only_searches_is_not_counted_and_has_no_value() {
 fn a_search_that_cannot_start_is_an_error_with_its_cause() {
     let long = "x".repeat(MAX_QUERY + 1);
     let (_node, at) = node(&["--label", "elsewhere"]);
-    let dead = ["search", "song", "--join-ms", "300", "--upkeep-ms", "50", "--via"];
+    let dead = ["search", "song", "--join-timeout", "300ms", "--probe-interval", "50ms", "--via"];
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     let at_silent = silent.local_addr().expect("an address").to_string();
     for (unsuitable, complaint) in [
@@ -377,7 +385,7 @@ fn a_planned_search_finds_the_only_match_in_a_group_of_three() {
     second.wait_for_stderr("joined: ");
     third.wait_for_stderr("joined: ");
     let search =
-        ["search", "safe", "--via", &at, "--upkeep-ms", "50", "--for-ms", "60000", "--json"];
+        ["search", "safe", "--via", &at, "--probe-interval", "50ms", "--within", "60s", "--json"];
     let wanted = ["--recall", "1", "--probability", "0.995", "--replicated", "0.34", "--size", "3"];
     let search = [&search[..], &wanted].concat();
     let found = finish(&search);

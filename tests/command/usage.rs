@@ -64,8 +64,8 @@ fn an_error_is_one_line_that_says_what_to_do() {
         (&["run", "--bind", "localhost"], "<IP:PORT>"),
         (&["run", "--bind", "192.0.2.1:7000"], "choose one of its own"),
         (&["run", "--label", &long], "at most 32"),
-        (&["run", "--margin", "-33"], "from -32 to 32"),
-        (&["run", "--margin", "NaN"], "from -32 to 32"),
+        (&["run", "--fanout-margin", "-33"], "from -32 to 32"),
+        (&["run", "--fanout-margin", "NaN"], "from -32 to 32"),
         (&["run", "--max-datagram", "100"], "to 65507"),
         (&["run", "--max-datagram", "65508"], "to 65507"),
     ];
@@ -118,8 +118,7 @@ fn an_error_in_a_file_of_settings_names_the_file_its_line_and_the_key() {
             "line 3: add the port, such as home:7101, in `join`",
         ),
         ("size = 0", "in `size`"),
-        ("hot = 65536", "in `hot`"),
-        ("period_ms = -1", "in `period_ms`"),
+        ("gossip_interval = -1", "in `gossip_interval`"),
         ("seed = 1\nlabel = \"a", "line 2: "),
     ];
     let file = folder("wrong-settings").join("node.toml");

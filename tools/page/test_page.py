@@ -31,7 +31,7 @@ class Node:
     """A running node. Its other lines are read when it ends."""
 
     def __init__(self, *arguments: str) -> None:
-        periods = ("--period-ms", "50", "--upkeep-ms", "200")
+        periods = ("--gossip-interval", "50ms", "--probe-interval", "200ms")
         command = (PROGRAM, "run", "--bind", "127.0.0.1:0", *periods, *arguments)
         pipe, nowhere = subprocess.PIPE, subprocess.DEVNULL
         self.process = subprocess.Popen(

@@ -127,7 +127,7 @@ def claims(world: dict[State, list[Choice]], nodes: int) -> dict[str, Any]:
     """The known figures, in the format of the JSON file of an exported DRN."""
     known = KNOWN.get(nodes)
     goal = {
-        "goal": "everybody gets it",
+        "goal": "every live node delivers every rumor",
         "label": "goal_0",
         "probability": {"min": exact("1"), "max": exact("1")},
         "rounds": known and {"min": exact(known.least), "max": exact(known.most)},

@@ -13,41 +13,21 @@ const BARE_FIRST_SEEN: f64 = 80.0;
 const BARE_DUPLICATE: f64 = 20.0;
 
 /// Prints for each part of the budget whether it is kept. Fails if one is not.
-///
-/// In the steady state of a node, messages for repair expire when timers fire. That time is not
-/// measured, neither for our machines nor for the reference. A stack whose repair buffer overflows
-/// with each new message is overloaded: it must not allocate, and duplicates must stay cheap, but
-/// its time for new messages has no limit.
-pub fn judge(
-    nodes: &[Row],
-    steady: &Row,
-    overloaded: &Row,
-    bare: &Row,
-    reference: &Row,
-) -> ExitCode {
+pub fn judge(nodes: &[Row], bare: &Row, reference: &Row) -> ExitCode {
     println!("\nbudget");
-    let mut kept = is_times_as_fast("first seen", |row| &row.first_seen, steady, reference);
+    let mut kept = true;
     for node in nodes {
-        kept &= is_times_as_fast("first seen", |row| &row.first_seen, node, reference);
-    }
-    for stack in [steady, overloaded] {
-        kept &= is_times_as_fast("duplicate", |row| &row.duplicate, stack, reference);
-        kept &= allocates_nothing(stack);
+        kept &= is_times_as_fast(node, reference);
     }
     kept &= is_short(bare);
     kept &= allocates_nothing(bare);
     if kept { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn is_times_as_fast(
-    what: &str,
-    costs: impl Fn(&Row) -> &Vec<Cost>,
-    ours: &Row,
-    reference: &Row,
-) -> bool {
-    let times = ratio(costs(reference), costs(ours));
+fn is_times_as_fast(ours: &Row, reference: &Row) -> bool {
+    let times = ratio(&reference.first_seen, &ours.first_seen);
     let of = format!("{}: {} takes {TIMES} times as long", ours.name, reference.name);
-    say(times >= TIMES, &format!("{of}, {what}: {times:.2}"))
+    say(times >= TIMES, &format!("{of}, first seen: {times:.2}"))
 }
 
 fn is_short(bare: &Row) -> bool {

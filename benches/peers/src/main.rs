@@ -13,7 +13,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 
 use bytes::Bytes;
-use rumormill_benches::{BATCH, bare, crowded, roomy, stack};
+use rumormill_benches::{BATCH, bare};
 
 use contestants::proto::Proto;
 use contestants::topic::Topic;
@@ -36,9 +36,7 @@ fn main() -> ExitCode {
         Box::new(Node::new(30)),
         Box::new(Node::new(100)),
         Box::new(Node::new(1000)),
-        Box::new(Rumormill::crowded("rumormill, stack, crowded", stack(PAYLOAD, crowded()))),
-        Box::new(Rumormill::roomy("rumormill, stack, roomy", stack(PAYLOAD, roomy()))),
-        Box::new(Rumormill::roomy("rumormill, bare, u32", bare::<u32>(PAYLOAD))),
+        Box::new(Rumormill::new("rumormill, bare, u32", bare::<u32>(PAYLOAD))),
         Box::new(IrohGossip::<Proto<_>>::new("iroh-gossip, sockets", socket)),
         Box::new(IrohGossip::<Proto<_>>::new("iroh-gossip, u64", u64::from)),
         Box::new(IrohGossip::<Topic<_>>::new("iroh-gossip, one topic, sockets", socket)),
@@ -49,12 +47,10 @@ fn main() -> ExitCode {
     let rows = measure(&mut contestants);
     println!("medians of {ROUNDS} rounds of {BATCH} operations; {PAYLOAD} B payload\n");
     report::print_costs(&rows);
-    let (nodes, [crowded, roomy, bare, theirs @ ..]) = rows.split_at(4) else {
-        unreachable!("see above")
-    };
-    report::print_ratios(theirs, &[&nodes[0], &nodes[3], crowded, roomy, bare]);
+    let (nodes, [bare, theirs @ ..]) = rows.split_at(4) else { unreachable!("see above") };
+    report::print_ratios(theirs, &[&nodes[0], &nodes[3], bare]);
     match std::env::args().any(|argument| argument == "--budget") {
-        true => budget::judge(nodes, roomy, crowded, bare, &theirs[0]),
+        true => budget::judge(nodes, bare, &theirs[0]),
         false => ExitCode::SUCCESS,
     }
 }

@@ -36,8 +36,7 @@ fn announced(_: usize) -> Config {
     Config::default()
 }
 
-/// The name leaves no space to announce capabilities. Acknowledgements then wait behind a partly
-/// sent frame, as those of release 0.1.4 do.
+/// The name leaves no space for the release tag.
 fn unannounced(node: usize) -> Config {
     let mut config = Config::default();
     config.name = node.to_string().repeat(170);
@@ -224,25 +223,6 @@ fn an_upload_does_not_excuse_a_subscriber_that_is_cut_off() {
     // New messages would queue at the publisher, which is an excuse of its own.
     feed.cut_off(1, 0, 2500);
     assert_eq!(feed.named().1, 1);
-}
-
-#[test]
-fn an_upload_excuses_a_subscriber_for_two_minutes() {
-    let mut feed = Feed::with_upload(500_000, unannounced);
-    let downlink = Some(Bottleneck { rate: 24e3, queue: millis(1000) });
-    feed.testbed.impair(0, Impairment { downlink, ..Impairment::default() });
-    feed.stream(1, 1000);
-    let wait = feed.until(|it| it.named().1 == 1);
-    assert!((120..135).contains(&wait.as_secs()), "{wait:?}");
-}
-
-#[test]
-fn an_upload_delays_a_new_subscription_only_for_the_stall_timeout() {
-    let mut feed = Feed::with_upload(500_000, unannounced);
-    feed.stream(10, 1000);
-    let id = feed.testbed.call(0, |node, now| node.subscribe(now, "b")).expect("it is valid");
-    let wait = feed.until(|it| it.testbed.endpoint(0).is_established(id));
-    assert!((millis(3000)..=millis(5500)).contains(&wait), "{wait:?}");
 }
 
 #[test]

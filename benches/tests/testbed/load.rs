@@ -113,7 +113,7 @@ fn members_that_may_not_relay_get_direct_copies() {
         let mut config = zoned(node);
         match node {
             1 => config.memory_limit = Some(64 << 20),
-            // This long name leaves no space in the node's profile to announce its capabilities.
+            // This long name leaves no space in the node's profile for the release tag.
             2 => (config.name, config.zone) = ("x".repeat(180), String::new()),
             _ => {}
         }

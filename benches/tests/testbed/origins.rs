@@ -7,12 +7,13 @@ use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 use rumormill_core::cluster::Config;
 use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
+use rumormill_core::unstable::stack::standard_stack;
 use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node};
 
 /// Each member sends one message. Returns the number of deliveries to other members.
 fn deliveries(size: u32) -> u32 {
-    let streams =
-        Config::default().node(0_u32, None).expect("it is valid").protocol.delivery.streams;
+    let node = standard_stack(&Config::default(), 0_u32, None).expect("it is valid");
+    let streams = node.protocol.delivery.streams;
     let views = Neighborhood::complete(0..size);
     let mut nodes: Vec<Node<u32, Streams<u32>>> =
         views.map(|view| Node::new(view, streams.clone())).collect();

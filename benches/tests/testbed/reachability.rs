@@ -171,7 +171,7 @@ fn only_a_node_that_loses_its_probes_marks_itself_and_only_meanwhile() {
 #[test]
 fn members_without_a_result_are_listed_with_the_reason() {
     let mut configs = Vec::from_iter((0..5).map(|_| Config::default()));
-    // So long a name leaves no space for the tag that announces capabilities.
+    // So long a name leaves no space for the release tag. The member is tested all the same.
     configs[4].name = "x".repeat(180);
     let mut testbed = Testbed::of(configs, LOCAL, 1);
     testbed.crash(3);
@@ -179,8 +179,8 @@ fn members_without_a_result_are_listed_with_the_reason() {
     testbed.run_for(60 * SECOND);
     testbed.crash(2);
     let first = test(&mut testbed, 0);
-    assert!(!first.is_healthy() && first.findings.is_empty() && first.members.len() == 2);
-    assert_eq!(reasons(first), [Untested::Unsupported, Untested::Silent, Untested::Failed]);
+    assert!(!first.is_healthy() && first.findings.is_empty() && first.members.len() == 3);
+    assert_eq!(reasons(first), [Untested::Silent, Untested::Failed]);
 
     testbed.call(0, |node, now| node.test_reachability(now)).expect("the node is a member");
     testbed.run_for(SECOND);

@@ -184,13 +184,24 @@ fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
 }
 
 #[test]
-fn a_writer_waits_for_a_member_that_cannot_learn_of_its_lag_and_names_it() {
+fn a_member_without_space_for_its_release_tag_is_left_behind_and_catches_up() {
     let mut configs = vec![Config::default(); 4];
-    // This long name leaves no space in the node's profile to announce its capabilities.
     configs[SLOW].name = "x".repeat(180);
-    let testbed = write_beside_slow(Testbed::of(configs, LOCAL, 1));
+    let mut testbed = write_beside_slow(Testbed::of(configs, LOCAL, 1));
+    assert_eq!(keys(&testbed, 2), KEYS);
+    assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
+    await_freshness(&mut testbed);
+    assert_eq!(keys(&testbed, SLOW), KEYS);
+}
+
+#[test]
+fn a_writer_waits_for_its_only_other_replica_and_names_it() {
+    let mut testbed = local(2, 1);
+    testbed.run_for(10 * SECOND);
+    testbed.impair(SLOW, Fault::Slow.impairment());
+    testbed.write(WRITER, (0..KEYS).map(|key| Write::put(key.to_string(), message(LENGTH))));
+    testbed.run_for(10 * SECOND);
     let slow = testbed.endpoint(SLOW).id();
-    assert!((KEYS - keys(&testbed, SLOW)) as usize * LENGTH < 2_200_000);
     assert_eq!(testbed.endpoint(WRITER).metrics().held_back_by, [slow].into());
     let names_it = |it: &Warning| matches!(it, Warning::SlowReplica(member) if member.id() == slow);
     assert!(testbed.record.warnings.iter().any(names_it));

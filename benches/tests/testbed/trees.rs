@@ -182,29 +182,6 @@ fn a_distant_member_is_a_leaf() {
     assert!(distant.into_iter().all(|node| children(&testbed, node).is_empty()));
 }
 
-#[test]
-fn members_that_do_not_move_keep_their_parents_and_delay_no_other() {
-    let stays = |node: &usize| node % 4 == 1;
-    let config = |node| {
-        let mut config = Config::default();
-        if stays(&node) {
-            // This long name leaves no space in the node's profile to announce its capabilities.
-            config.name = format!("{node:0180}");
-        }
-        config
-    };
-    let mut transfer = Transfer::new(Service::Broadcast, SIZE, config, 1);
-    let staying = |testbed: &Testbed| {
-        Vec::from_iter(
-            tree(testbed).into_iter().map(|it| Vec::from_iter(it.into_iter().filter(stays))),
-        )
-    };
-    let before = staying(&transfer.testbed);
-    let load = transfer.run(2000);
-    assert_eq!(staying(&transfer.testbed), before);
-    assert!(load.time <= ms(1100), "{load}");
-}
-
 /// Each hop of a saturated tree adds queueing delay, so the leaves are over a second behind.
 #[test]
 fn a_saturated_stream_keeps_its_planned_tree() {

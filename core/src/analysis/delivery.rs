@@ -61,6 +61,7 @@ pub struct Plan {
 
 /// The error of [`plan`].
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// The cluster or the delivery requirement is invalid.
     #[error(

@@ -39,6 +39,7 @@ pub struct Group<T> {
 
 /// The error for invalid parameters of a prediction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// Too few or too many nodes.
     #[error("the cluster size must be 1 to {MAX_SIZE}, not {0}")]

@@ -58,6 +58,7 @@ pub enum Links {
 
 /// The error for invalid parameters of a flood.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// Too few nodes.
     #[error("a flood needs at least 3 nodes, not {0}")]

@@ -36,9 +36,6 @@ pub struct SampleSize {
     pub silent: u32,
 }
 
-#[doc(hidden)]
-pub use SampleSize as Question;
-
 /// The required probability that a sample yields enough acknowledgements, given that all sampled
 /// members have the message. Acknowledgements can still be lost in that case.
 ///

@@ -53,13 +53,6 @@ impl<T: Number> Reached<T> {
         self.exactly(self.0.len() - 1)
     }
 
-    /// The former name of [`all`](Self::all).
-    #[must_use]
-    #[deprecated(note = "use `all`")]
-    pub fn everybody(&self) -> T {
-        self.all()
-    }
-
     /// The expected number of informed nodes.
     #[must_use]
     pub fn mean(&self) -> T {

@@ -64,9 +64,6 @@ pub struct RequiredRecall {
     pub replicated: f64,
 }
 
-#[doc(hidden)]
-pub use RequiredRecall as Wanted;
-
 impl RequiredRecall {
     /// Converts a delivery requirement: its share becomes the recall, and its confidence the
     /// probability. The timeout is ignored.
@@ -118,6 +115,7 @@ pub struct Plan {
 
 /// The error of [`plan`].
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Infeasible {
     /// The overlay is invalid.
     #[error(transparent)]

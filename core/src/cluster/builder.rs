@@ -131,12 +131,6 @@ impl EndpointBuilder {
         Self { predecessor: Some(former.to_predecessor()), ..self }
     }
 
-    /// The former name of [`successor_of`](Self::successor_of).
-    #[doc(hidden)]
-    pub fn succeed(self, former: &Endpoint) -> Self {
-        self.successor_of(former)
-    }
-
     /// [Hosts](super::hosting) a protocol, with `protocol` as its initial state. Its neighbours are
     /// the live members that host the same name and version. Change the version whenever the
     /// protocol's messages change.

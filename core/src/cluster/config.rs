@@ -1,7 +1,7 @@
 //! The settings of a node, and their validation.
 
 mod duration;
-mod layers;
+pub(crate) mod layers;
 mod limits;
 
 use alloc::collections::BTreeMap;
@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Encryption, ForwardSecrecy, capabilities};
+use super::{Encryption, ForwardSecrecy, release};
 use crate::driver::MAX_DATAGRAM;
 use crate::protocols::fanout::FANOUT;
 use crate::protocols::membership::{BadProfile, Profile};
@@ -45,9 +45,9 @@ const RETENTIONS: RangeInclusive<u32> = 60..=65_535;
 /// The tag that carries [`Config::value`], unless it is 0.
 pub(super) const VALUE_TAG: &str = "value";
 
-/// The tag that carries a [`Config::max_datagram`] above the default. Earlier releases announce it
-/// only here, and not in the handshake.
-pub(super) const MAX_DATAGRAM_TAG: &str = "max-datagram";
+/// The tag that carries a [`Config::max_datagram`] above the default. A node of 0.1.7 reports a
+/// mismatch if this tag is missing.
+const MAX_DATAGRAM_TAG: &str = "max-datagram";
 
 /// The settings of a node. The defaults are those of `rumormill run`.
 ///
@@ -186,8 +186,8 @@ pub struct Config {
     /// even beyond the limit.
     pub subscription_capacity: u64,
     /// The maximum size of each [durable](crate::Durable) protocol's stored state, from 1 KiB to 256 MiB. The node warns at
-    /// three quarters of it, and stops a protocol that exceeds it. Each commit writes the whole state. Releases up to
-    /// 0.1.3 stop a protocol whose state exceeds 1 MiB. Default: 1 MiB.
+    /// three quarters of it, and stops a protocol that exceeds it. Each commit writes the whole state.
+    /// Default: 1 MiB.
     pub max_protocol_state: u64,
     /// The names of the [hosted protocols](super::hosting) on which readiness depends. The node is not ready once one of
     /// them has stopped. Default: none.
@@ -453,7 +453,7 @@ impl Config {
             }
         }
         Label::new(&self.label)?;
-        capabilities::announce(self.profile()?, self).map(drop)
+        release::announce(self.profile()?, self).map(drop)
     }
 
     /// The probe interval in effect.
@@ -509,10 +509,10 @@ impl Config {
             .map_or(RETENTION, |it| (it.as_nanos() / interval).try_into().unwrap_or(u32::MAX))
     }
 
-    /// The [`profile`](Self::profile) with the tag that announces this release's capabilities.
+    /// The [`profile`](Self::profile) with the release tag.
     pub(super) fn announced_profile(&self) -> Result<Profile, ConfigError> {
         self.validate()?;
-        capabilities::announce(self.profile()?, self)
+        release::announce(self.profile()?, self)
     }
 
     /// The name and tags with which this node appears on the member list. The profile is empty in

@@ -1,6 +1,5 @@
 //! The context through which a service reads the node's state, sends frames and emits events.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -8,7 +7,7 @@ use bytes::Bytes;
 use super::event::sink::{EventSink, WarningKey};
 use super::lifecycle::LifecycleView;
 use super::view::NodeView;
-use super::{Capability, Metrics, Warning};
+use super::{Metrics, Warning};
 use crate::SocketPeer;
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame, Receipt};
@@ -41,8 +40,7 @@ impl Cx<'_> {
     ) {
         let bulk = self.transport.paths.encode(frame, payload);
         if bulk.is_urgent() {
-            let reads_lanes = |id| self.view.announces(id, Capability::Hosting);
-            self.transport.send_urgent(self.now, to, &bulk, reads_lanes);
+            self.transport.send_urgent(self.now, to, &bulk);
         } else {
             self.transport.send_bulk(self.now, to, class, bulk);
         }
@@ -63,23 +61,5 @@ impl Cx<'_> {
             WarningKey::DoesNotFit,
             Warning::DoesNotFit(self.view.describe(from)),
         );
-    }
-
-    /// Returns the given members that lack `capability`, and names the first in a warning.
-    pub(super) fn report_lacking(
-        &mut self,
-        members: impl IntoIterator<Item = SocketPeer>,
-        capability: Capability,
-    ) -> Vec<SocketPeer> {
-        let lacking =
-            Vec::from_iter(members.into_iter().filter(|id| self.view.lacks(*id, capability)));
-        if let Some(&id) = lacking.first() {
-            self.events.warn_about(
-                self.now,
-                WarningKey::Capability(capability),
-                Warning::Unsupported(self.view.describe(id), capability),
-            );
-        }
-        lacking
     }
 }

@@ -20,9 +20,7 @@ use super::hosting::Problem;
 use super::map::WriteId;
 use super::reachability::Reachability;
 use super::topics::PublicationId;
-use super::{
-    Capability, ForgetRule, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size,
-};
+use super::{ForgetRule, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
 use crate::driver::Mismatch;
 use crate::protocols::key_rotation::{Change, OperationId};
@@ -313,10 +311,14 @@ pub enum Warning {
          cluster, make it a seed; otherwise give each cluster its own label"
     )]
     OtherCluster(SocketAddr),
-    /// A service was used with a member whose release does not support it. At most once a minute
-    /// for each capability.
-    #[error("{0} lacks the capability `{1}`, and never counts for it; upgrade that member")]
-    Unsupported(Member, Capability),
+    /// This member runs a release before 0.1.7, and cannot take part in every service. A node warns only
+    /// once, and names the first such member.
+    #[error(
+        "{0} runs rumormill {release}, which does not work with this release; upgrade every member to \
+         0.1.7 first, and only then to this release",
+        release = printable(.0.release().unwrap_or_default())
+    )]
+    OutdatedRelease(Member),
     /// Publications have been waiting for this subscriber for some seconds. Emitted at most once a
     /// minute for each subscriber.
     #[error(
@@ -415,7 +417,7 @@ pub enum Warning {
     /// minute for each member.
     #[error(
         "{0} holds back this node's writes to the map; check its network. A writer leaves only a \
-         minority behind, and only members with the capability `watermarks`"
+         minority behind"
     )]
     SlowReplica(Member),
     /// The node has left with the last complete replica of the map, while this member was still

@@ -157,28 +157,6 @@ impl Lifecycle {
         }
     }
 
-    /// While the node is joining, tells the life cycle whether any live member has compatible
-    /// settings.
-    pub(super) fn check_members(
-        &mut self,
-        view: &NodeView,
-        transport: &mut Transport,
-        events: &mut EventSink,
-    ) {
-        let Machine { joining, leaving, list, .. } = &self.machine;
-        if joining.is_seeking() && leaving.allows_joining() && list.is_complete && !view.is_alone()
-        {
-            let mut others =
-                view.members().into_iter().filter(|it| it.is_live() && it.id != view.id());
-            let is_compatible = others.any(|member| self.check_settings(view, events, &member));
-            self.request(
-                view,
-                transport,
-                Request::Observe(List { is_compatible, ..self.machine.list }),
-            );
-        }
-    }
-
     pub(super) fn on_extension(
         &mut self,
         view: &NodeView,
@@ -254,9 +232,7 @@ impl Lifecycle {
             Notice::Joined(id) => {
                 self.connectivity.is_isolated = false;
                 self.request(view, transport, Request::Joined(id));
-                self.check_settings(view, events, &view.describe(id));
             }
-            Notice::Described(id) => _ = self.check_settings(view, events, &view.describe(id)),
             Notice::Failed { peer, .. } | Notice::Left(peer) => {
                 self.request(view, transport, Request::Departed(peer));
             }
@@ -273,7 +249,7 @@ impl Lifecycle {
                 self.connectivity.on_unreachable(view.now, events, id.address())
             }
             Notice::SilentContact(seed) => self.with_view(view).warn_of_silence(events, seed),
-            Notice::Suspected { .. } | Notice::Recovered(_) => {}
+            Notice::Described(_) | Notice::Suspected { .. } | Notice::Recovered(_) => {}
         }
     }
 
@@ -419,12 +395,6 @@ impl Lifecycle {
             }
             _ => !needs_verdict,
         }
-    }
-
-    /// Whether the tags of a member agree with the settings of this node. Warns if not.
-    fn check_settings(&mut self, view: &NodeView, events: &mut EventSink, member: &Member) -> bool {
-        let mismatch = readiness::mismatch_of(view, member);
-        mismatch.inspect(|it| self.on_mismatch(view.now, events, member.address(), *it)).is_none()
     }
 
     fn step(

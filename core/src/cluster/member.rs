@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::capabilities;
+use super::release;
 use crate::SocketPeer;
 use crate::protocols::membership::{Cause, Profile, State};
 use crate::util::text::printable;
@@ -18,9 +18,8 @@ use crate::util::text::printable;
 pub struct Member {
     pub(super) id: SocketPeer,
     pub(super) profile: Profile,
-    /// The maximum length of the member's profile (its name and tags), or 0 if the profile is
-    /// unknown.
-    pub(super) profile_limit: u8,
+    /// Whether the profile (the member's name and tags) has arrived.
+    pub(super) is_described: bool,
     pub(super) state: MemberState,
     pub(super) incarnation: Option<u32>,
     pub(super) cause: Option<Cause>,
@@ -57,7 +56,7 @@ impl Member {
     pub(super) fn new(id: SocketPeer, changed: Duration) -> Self {
         let profile = Profile::default();
         let state = MemberState::Alive;
-        Self { id, profile, profile_limit: 0, state, incarnation: None, cause: None, changed }
+        Self { id, profile, is_described: false, state, incarnation: None, cause: None, changed }
     }
 
     /// The member's address and epoch. A restarted process has a new identity.
@@ -85,7 +84,7 @@ impl Member {
     /// tags are then empty, and [`Event::Updated`](super::Event::Updated) follows once they arrive.
     #[must_use]
     pub fn is_described(&self) -> bool {
-        self.profile_limit > 0
+        self.is_described
     }
 
     /// The value of the member's tag `key`.
@@ -96,7 +95,7 @@ impl Member {
 
     /// The member's tags, ordered by key.
     pub fn tags(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.profile.tags().filter(|tag| capabilities::read(*tag).is_none())
+        self.profile.tags().filter(|tag| release::read(*tag).is_none())
     }
 
     /// The member's state.

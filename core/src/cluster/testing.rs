@@ -44,7 +44,6 @@ impl Fixture {
         new.lifecycle.observe(&new.view, &mut new.transport);
         let (seeds, remembered, unlisted) = Default::default();
         new.request(Request::Start { seeds, remembered, unlisted });
-        new.lifecycle.check_members(&new.view, &mut new.transport, &mut new.events);
         new
     }
 

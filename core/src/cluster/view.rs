@@ -22,7 +22,7 @@ use self::separations::Separations;
 use self::summary::Summary;
 pub(super) use self::summary::namesakes;
 use super::event::sink::EventSink;
-use super::{Capability, Config, Event, Links, Machine, Member, MemberState, Metrics, Warning};
+use super::{Config, Event, Links, Machine, Member, MemberState, Metrics, Warning};
 use crate::protocols::fanout::Zone;
 use crate::protocols::membership::members::Revision;
 use crate::protocols::membership::{self, Cause, Membership};
@@ -64,6 +64,8 @@ pub(crate) struct NodeView {
     has_changed: bool,
     /// The members on the list for which the application has had an [`Event::Joined`].
     reported: BTreeSet<SocketPeer>,
+    /// Whether the node has warned of a member with an outdated release. It does so only once.
+    has_warned_of_release: bool,
     pub(super) separations: Separations,
     /// Whether the application still runs shards of some placement. If so, the node may send
     /// queries even while it is leaving.
@@ -77,7 +79,6 @@ pub(crate) struct NodeView {
 impl NodeView {
     pub(super) fn new(config: Config, node: Machine, now: Duration) -> Self {
         let system_time = Duration::from_millis(node.me().epoch().0);
-        let roster = Roster::new(config.membership().longest_profile());
         let separations = Separations::new(node.me(), config.retention());
         let long_pause = config.probe_interval() * LONG_PAUSE;
         Self {
@@ -90,11 +91,12 @@ impl NodeView {
             pause: None,
             long_pause,
             node,
-            roster,
+            roster: Roster::default(),
             summary: Summary::default(),
             revision: None,
             has_changed: false,
             reported: BTreeSet::new(),
+            has_warned_of_release: false,
             separations,
             runs_shards: false,
             drain_until: Duration::MAX,
@@ -167,15 +169,6 @@ impl NodeView {
 
     pub(super) fn live_at(&self, address: SocketAddr) -> Option<SocketPeer> {
         self.roster.at(address).filter(|it| it.is_live()).map(Member::id)
-    }
-
-    pub(super) fn lacks(&self, id: SocketPeer, capability: Capability) -> bool {
-        self.get(id).is_some_and(|member| member.lacks(capability))
-    }
-
-    /// Whether a member is known to have a capability.
-    pub(super) fn announces(&self, id: SocketPeer, capability: Capability) -> bool {
-        self.get(id).is_some_and(|it| it.announces(capability))
     }
 
     /// The zone of a member or of this node, or the default zone if it is unknown. Each call for
@@ -372,6 +365,16 @@ impl NodeView {
         }
         self.roster.replace(&members);
         self.summary = Summary::of(&members);
+        self.warn_of_outdated_release(events, &members);
+    }
+
+    fn warn_of_outdated_release(&mut self, events: &mut EventSink, members: &[Member]) {
+        if !self.has_warned_of_release
+            && let Some(member) = members.iter().find(|it| it.is_live() && it.is_outdated())
+        {
+            self.has_warned_of_release = true;
+            events.warn(Warning::OutdatedRelease(member.clone()));
+        }
     }
 
     fn change(&mut self, id: SocketPeer, (state, cause): (MemberState, Option<Cause>)) -> Member {

@@ -57,6 +57,7 @@ pub struct Neighborhood<P: Peer> {
 
 /// Why a peer was not added to a neighbourhood.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum NotAdded {
     /// The view is full.
     #[error("the view is full with {capacity} peers; remove one first")]

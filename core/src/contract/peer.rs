@@ -65,27 +65,12 @@ pub trait Peer:
     /// send to a contact.
     #[must_use]
     fn to_contact(&self) -> Self {
-        #[expect(deprecated, reason = "released implementations define the old name")]
-        self.whoever_lives_there()
-    }
-
-    /// The former name of [`to_contact`](Self::to_contact).
-    #[must_use]
-    #[deprecated(note = "use `to_contact`")]
-    fn whoever_lives_there(&self) -> Self {
         *self
     }
 
     /// Whether this is unusable as a member's identity: a contact, or an address at which no
     /// process can listen. Messages that gossip such a peer are refused.
     fn names_no_process(&self) -> bool {
-        #[expect(deprecated, reason = "released implementations define the old name")]
-        self.is_nobody()
-    }
-
-    /// The former name of [`names_no_process`](Self::names_no_process).
-    #[deprecated(note = "use `names_no_process`")]
-    fn is_nobody(&self) -> bool {
         self.is_contact()
     }
 
@@ -212,16 +197,8 @@ impl Peer for SocketPeer {
         Self { epoch_and_port: self.epoch_and_port & u64::from(u16::MAX), ..*self }
     }
 
-    fn whoever_lives_there(&self) -> Self {
-        self.to_contact()
-    }
-
     fn names_no_process(&self) -> bool {
         self.is_contact() || self.is_nowhere()
-    }
-
-    fn is_nobody(&self) -> bool {
-        self.names_no_process()
     }
 
     fn place_hint(&self) -> Option<u32> {
@@ -279,33 +256,6 @@ mod tests {
         assert_eq!(contact, SocketPeer::contact(address("10.0.0.1:7")));
         assert!(contact.names_no_process() && !contact.is_nowhere() && peer.answers_for(&contact));
         assert_eq!((3_u32.to_contact(), 3_u32.names_no_process()), (3, false));
-    }
-
-    /// Code written for earlier releases may call the former method names, or implement them for
-    /// its own peer types.
-    #[test]
-    #[expect(deprecated, reason = "the old names are tested")]
-    fn the_former_names_still_work() {
-        let contact = SocketPeer::contact(address("10.0.0.1:7"));
-        let peer = SocketPeer::new(address("10.0.0.1:7"), Epoch(3));
-        assert_eq!((peer.whoever_lives_there(), peer.is_nobody()), (contact, false));
-        assert!(contact.is_nobody());
-
-        #[derive(
-            Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
-        )]
-        struct Released(u8);
-        impl Peer for Released {
-            fn whoever_lives_there(&self) -> Self {
-                Self(0)
-            }
-
-            fn is_nobody(&self) -> bool {
-                self.0 == 0
-            }
-        }
-        assert_eq!(Released(7).to_contact(), Released(0));
-        assert!(Released(0).names_no_process() && !Released(7).names_no_process());
     }
 
     #[test]

@@ -13,7 +13,6 @@ use core::ops::Deref;
 use arrayvec::ArrayVec;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::reach::Uncertainty;
 use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 
 /// A gossip protocol: a state, and a handler for each kind of event.
@@ -27,13 +26,12 @@ use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 /// and [`on_neighbor`](Self::on_neighbor). Only `on_message` is required; the other handlers do
 /// nothing by default.
 ///
-/// The other eight methods are optional hooks for drivers, and most protocols keep their defaults:
+/// The other four methods are optional hooks for drivers, and most protocols keep their defaults:
 ///
 /// | the driver's concern | hooks |
 /// |---|---|
-/// | flow control | [`has_room`](Self::has_room), [`is_reliable`](Self::is_reliable), [`backpressure`](Self::backpressure) |
-/// | confirmed sends | [`is_joining`](Self::is_joining), [`uncertainty`](Self::uncertainty) |
-/// | shutdown | [`is_flushed`](Self::is_flushed), [`is_leave`](Self::is_leave) |
+/// | flow control | [`has_room`](Self::has_room), [`is_reliable`](Self::is_reliable) |
+/// | shutdown | [`is_flushed`](Self::is_flushed) |
 /// | diagnostics | [`exceeded_limit`](Self::exceeded_limit) |
 pub trait Protocol<P: Peer>:
     Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static
@@ -94,42 +92,16 @@ pub trait Protocol<P: Peer>:
         let _ = (context, change);
     }
 
-    /// Whether the node has seeds and has not joined its cluster yet. Confirmed sends wait
-    /// meanwhile.
-    fn is_joining(&self, _view: &Neighborhood<P>) -> bool {
-        false
-    }
-
-    /// Returns a reason why the view may lack members of the cluster, or `None` if there is no such
-    /// reason. `uptime` is the time since the node started. Confirmed sends wait until this returns
-    /// `None`.
-    fn uncertainty(&self, _uptime: Ticks) -> Option<Uncertainty> {
-        None
-    }
-
     /// Whether the application's messages would survive if the node stopped now. A shutdown waits
     /// for this, for a limited time.
     fn is_flushed(&self, _view: &Neighborhood<P>) -> bool {
         true
     }
 
-    /// Whether this request makes the node leave the cluster. Like a shutdown, such a request waits
-    /// for [`is_flushed`](Self::is_flushed).
-    fn is_leave(_request: &Self::Request) -> bool {
-        false
-    }
-
     /// Whether this message is retransmitted until it is acknowledged. An overloaded driver may
-    /// drop such a message before handling it. Once the message has been handled, the driver must
-    /// not drop the resulting notices.
+    /// drop such a message before handling it.
     fn is_reliable(_message: &Self::Message) -> bool {
         false
-    }
-
-    /// Returns the request that turns backpressure on or off for the senders of reliable messages.
-    /// `None` if the protocol has no flow control, or is already in the requested state.
-    fn backpressure(&self, _on: bool) -> Option<Self::Request> {
-        None
     }
 
     /// The name of the setting whose limit this message exceeds, if any. The driver reports it.

@@ -304,39 +304,14 @@ macro_rules! stack {
                 }
             }
 
-            fn is_joining(&self, view: &$crate::Neighborhood<$P>) -> bool {
-                $(<$Layer as $crate::Protocol<$P>>::is_joining(&self.$field, view))||+
-            }
-
-            fn uncertainty(&self, uptime: $crate::Ticks) -> Option<$crate::reach::Uncertainty> {
-                None$(.or_else(|| {
-                    <$Layer as $crate::Protocol<$P>>::uncertainty(&self.$field, uptime)
-                }))+
-            }
-
             fn is_flushed(&self, view: &$crate::Neighborhood<$P>) -> bool {
                 $(<$Layer as $crate::Protocol<$P>>::is_flushed(&self.$field, view))&&+
-            }
-
-            fn is_leave(request: &Request<$P>) -> bool {
-                match request {
-                    $(Request::$Variant(it) => <$Layer as $crate::Protocol<$P>>::is_leave(it),)+
-                }
             }
 
             fn is_reliable(message: &Message<$P>) -> bool {
                 match message {
                     $(Message::$Variant(it) => <$Layer as $crate::Protocol<$P>>::is_reliable(it),)+
                 }
-            }
-
-            /// Asks the layers in order, and returns the first backpressure request that one of
-            /// them provides.
-            fn backpressure(&self, on: bool) -> Option<Request<$P>> {
-                None$(.or_else(|| {
-                    <$Layer as $crate::Protocol<$P>>::backpressure(&self.$field, on)
-                        .map(Request::$Variant)
-                }))+
             }
 
             fn exceeded_limit(&self, message: &Message<$P>) -> Option<&'static str> {

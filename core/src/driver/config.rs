@@ -39,13 +39,6 @@ pub struct DriverConfig {
     pub forward_secrecy: ForwardSecrecy,
     /// The settings that the handshake announces and compares. With `None`, it announces none and accepts any.
     pub parameters: Option<Parameters>,
-    /// Whether a node without keys exchanges frames with addresses that have not completed a handshake.
-    ///
-    /// To limit amplification, the node sends such an address at most 3 bytes for each byte
-    /// received from it. The factor is 64 for a frame that contains this node's epoch (its start
-    /// time). In addition, the node may send `max_datagram` bytes each time a handshake with that
-    /// address times out. The timeout is 1.6 seconds.
-    pub accept_unvalidated: bool,
     /// The address that identifies the node, even if NAT changes the source address of its
     /// datagrams.
     pub(crate) advertised: Option<SocketAddr>,
@@ -65,7 +58,6 @@ impl Default for DriverConfig {
             keys: None,
             forward_secrecy: ForwardSecrecy::default(),
             parameters: None,
-            accept_unvalidated: false,
             advertised: None,
             encryption: Encryption::Require,
             budget: MemoryBudget::default(),

@@ -91,7 +91,7 @@ impl Datagrams {
         let gate = FrameFilter { label: *label, epoch, max_datagram: *max_datagram };
         Ok(Self {
             me,
-            sessions: Sessions::from_config(config, gate, secret)?,
+            sessions: Sessions::from_config(config, secret)?,
             handshake_deadline: None,
             ageing_deadline: None,
             gate,
@@ -365,7 +365,7 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        self.accept_up_to(self.gate.max_datagram, now, source, frame)
+        self.admit(now, self.gate, source, frame)
     }
 
     /// Like `accept`, for a frame that carries a path's packet. The size limit is then
@@ -376,22 +376,8 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        self.accept_up_to(self.max_packet, now, source, frame)
-    }
-
-    fn accept_up_to<M: Wire>(
-        &mut self,
-        max_datagram: usize,
-        now: Duration,
-        source: SocketAddr,
-        frame: &Bytes,
-    ) -> Option<(SocketPeer, M)> {
-        let (from, message) =
-            self.admit(now, FrameFilter { max_datagram, ..self.gate }, source, frame)?;
-        if self.sessions.credit(from, frame) {
-            self.outbound.send_waiting(&mut self.sessions, from);
-        }
-        Some((from, message))
+        let gate = FrameFilter { max_datagram: self.max_packet, ..self.gate };
+        self.admit(now, gate, source, frame)
     }
 
     /// Returns the position of the frame in a datagram, or `None` for a handshake datagram.
@@ -412,7 +398,7 @@ impl Datagrams {
         }
         let (reply, opened) = match self.sessions.open_arrived(datagram, arrival) {
             Ok(Opened::Frame(frame)) => return Ok(Some(frame)),
-            Ok(Opened::Greeting { reply }) => (reply, Ok(None)),
+            Ok(Opened::Handshake { reply }) => (reply, Ok(None)),
             Err(error) => (Sessions::error_reply(datagram, error), Err(error)),
         };
         if let Some((peer, mismatch)) = self.sessions.take_mismatch() {

@@ -21,6 +21,7 @@ pub struct FrameFilter {
 
 /// Why a datagram is not passed on to the state machine.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// The datagram is larger than [`FrameFilter::max_datagram`].
     #[error("it is larger than {limit} bytes")]

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
-use super::session::{Due, Sealed, Sessions};
+use super::session::{Sealed, Sessions};
 use super::transmit::TransmitQueue;
 use super::{DriverConfig, Loss, Outgoing};
 use crate::wire::{Wire, Writer, encode_addressee, encode_sender};
@@ -146,10 +146,7 @@ impl Outbound {
     /// Retransmits the handshake datagrams that were not answered.
     pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
         let mut due = Vec::new();
-        let expired = sessions.tick(|to, it| match it {
-            Due::Handshake(datagram) => due.push((to, datagram.clone())),
-            Due::Frame(frame) => self.queue.push(to, |out| out.extend_from_slice(frame)),
-        });
+        let expired = sessions.tick(|to, datagram| due.push((to, datagram)));
         count.unanswered += expired as u64;
         for (to, datagram) in due {
             // A lookup goes first, so that its answer can prevent a session with a virtual seed.

@@ -9,7 +9,7 @@ use core::fmt;
 use core::time::Duration;
 
 use super::outbound::Outbound;
-use super::session::{KeyState, Sessions};
+use super::session::Sessions;
 use super::{Counters, Host};
 use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 use crate::protocols::key_rotation::{
@@ -48,8 +48,8 @@ impl RotationHost {
     }
 }
 
-/// Access to the keys of a running node ([`Driver::with_keys`](super::Driver::with_keys)).
-pub struct Keys<'a> {
+/// Access to the keys of a running node.
+pub(crate) struct Keys<'a> {
     pub(super) now: Duration,
     pub(super) rotation: &'a mut RotationHost,
     pub(super) sessions: &'a mut Sessions,
@@ -61,60 +61,51 @@ pub struct Keys<'a> {
 impl Keys<'_> {
     /// The key ring.
     #[must_use]
-    pub fn ring(&self) -> &KeyRing {
+    pub(crate) fn ring(&self) -> &KeyRing {
         self.sessions.key_ring()
-    }
-
-    /// The usage of each installed key, starting with the active key.
-    #[must_use]
-    pub fn states(&self) -> Vec<KeyState> {
-        self.sessions.keys()
     }
 
     /// Adds a key that this node accepts.
     ///
     /// # Errors
     /// If the key ring is full.
-    pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
+    pub(crate) fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
         self.change(Change::Install(key.id()), Some(key))
-    }
-
-    /// Makes an installed key the one with which this node encrypts.
-    ///
-    /// # Errors
-    /// If the key is not installed.
-    pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
-        self.change(Change::Activate(id), None)
     }
 
     /// Removes a key from this node.
     ///
     /// # Errors
     /// If the key is not installed, or is the active key.
-    pub fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
+    pub(crate) fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
         self.change(Change::Retire(id), None)
     }
 
     /// Replaces all keys of this node, as if it had restarted with `keys`. The new keys are assumed
     /// to be in storage already.
-    pub fn replace(&mut self, keys: &KeyRing) {
+    pub(crate) fn replace(&mut self, keys: &KeyRing) {
         self.sessions.replace(keys);
         self.request(Request::Replace(keys.ids()));
     }
 
     /// Sets where the keys are stored. The default is [`Storage::None`].
-    pub fn set_storage(&mut self, storage: Storage) {
+    pub(crate) fn set_storage(&mut self, storage: Storage) {
         self.request(Request::SetStorage(storage));
     }
 
     /// Answers [`Notice::Store`]. `keys` lists the keys that are now in storage, which the node
     /// would load after a restart.
-    pub fn stored(&mut self, keys: Vec<KeyId>) {
+    pub(crate) fn stored(&mut self, keys: Vec<KeyId>) {
         self.request(Request::Stored(keys));
     }
 
     /// Starts to coordinate an operation after `delay`. A notice with the returned id reports its end.
-    pub fn start(&mut self, task: Task, members: Vec<SocketPeer>, delay: Duration) -> OperationId {
+    pub(crate) fn start(
+        &mut self,
+        task: Task,
+        members: Vec<SocketPeer>,
+        delay: Duration,
+    ) -> OperationId {
         self.rotation.operations += 1;
         let id = OperationId(self.rotation.operations);
         let delay = Ticks(delay.as_millis().try_into().unwrap_or(u32::MAX));
@@ -123,7 +114,7 @@ impl Keys<'_> {
     }
 
     /// Abandons an operation.
-    pub fn cancel(&mut self, id: OperationId) {
+    pub(crate) fn cancel(&mut self, id: OperationId) {
         self.request(Request::Cancel(id));
     }
 

@@ -11,8 +11,7 @@
 //! # Amplification
 //!
 //! A node sends no frames to an address until the handshake has validated it. Until then, a reply
-//! is never longer than the datagram that it answers. [`DriverConfig::accept_unvalidated`] relaxes
-//! this rule to a budget of bytes per address.
+//! is never longer than the datagram that it answers.
 //!
 //! # Without a key
 //!
@@ -42,13 +41,10 @@ mod ratchet;
 mod rotation;
 mod secrets;
 mod translation;
-mod unvalidated;
 
 use alloc::vec::Vec;
 
-use bytes::Bytes;
-
-use super::{DriverConfig, FrameFilter, Mismatch};
+use super::{DriverConfig, Mismatch};
 use crate::keys::KeyRing;
 use crate::util::budget;
 use crate::wire::{self, Label};
@@ -61,13 +57,12 @@ use lookup::Lookups;
 use noise::Noise;
 use secrets::Secrets;
 use translation::Translation;
-use unvalidated::Budget;
 
 pub use encryption::{Encryption, ForwardSecrecy};
 pub(super) use envelope::{Arrival, Envelope};
 pub use format::HandshakeDatagram;
 pub(super) use lookup::LookupReply;
-pub use outcome::{Due, OpenError, Opened, Sealed};
+pub use outcome::{OpenError, Opened, Sealed};
 pub use parameters::Parameters;
 pub use rotation::KeyState;
 
@@ -94,8 +89,6 @@ pub struct Sessions {
     translation: Translation,
     lookups: Lookups,
     backlog: Backlog,
-    /// The budget for sending to unvalidated addresses. Only a node without a key can have one.
-    unvalidated: Option<Budget>,
     /// The mismatch that the latest datagram revealed.
     mismatch: Option<(SocketPeer, Mismatch)>,
     /// The plaintext frames that were accepted although the node has a key.
@@ -131,7 +124,6 @@ impl Sessions {
             translation: Translation::default(),
             lookups: Lookups::new(),
             backlog: Backlog::default(),
-            unvalidated: None,
             mismatch: None,
             plaintext_frames: 0,
         })
@@ -139,7 +131,6 @@ impl Sessions {
 
     pub(super) fn from_config(
         config: &DriverConfig,
-        gate: FrameFilter,
         secret: &[u8; 32],
     ) -> Result<Self, EncryptionUnavailable> {
         let mut sessions = Self::new(config.keys.as_ref(), config.label, secret)?;
@@ -151,9 +142,6 @@ impl Sessions {
         sessions.backlog.budget = config.budget;
         sessions.translation.address = config.advertised;
         sessions.set_stage(config.encryption);
-        if config.accept_unvalidated && config.keys.is_none() {
-            sessions.unvalidated = Some(Budget::new(gate));
-        }
         Ok(sessions)
     }
 
@@ -187,14 +175,11 @@ impl Sessions {
         // plaintext.
         let is_secret = !frame[0].starts_with(&wire::MAGIC) && self.can_decrypt();
         let to = peer.to_contact();
-        let length = frame.iter().map(|part| part.len()).sum();
         if self.translation.needs_validation(to) {
             return Sealed::No;
         }
         let is_probe_due = self.translation.is_anonymous() && !self.is_handshaking();
-        let on_credit =
-            || self.unvalidated.as_mut()?.spend(to, length).then_some(Protection::Plain);
-        let protection = match self.handshake.protect(to).or_else(on_credit) {
+        let protection = match self.handshake.protect(to) {
             Some(Protection::Plain) if is_secret => return Sealed::No,
             Some(protection) => protection,
             None => return Sealed::No,
@@ -209,6 +194,7 @@ impl Sessions {
             Protection::Plain => frame.iter().for_each(|part| out.extend_from_slice(part)),
             Protection::Sealed { id, cipher, nonce, is_stale } => {
                 let header = format::encode_header(id, nonce.number);
+                let length: usize = frame.iter().map(|part| part.len()).sum();
                 out.reserve(OVERHEAD + length);
                 out.extend_from_slice(&header);
                 let start = out.len();
@@ -241,12 +227,11 @@ impl Sessions {
     /// Removes the queued frames for this peer that can now be [sent](Self::seal).
     pub fn take_waiting(&mut self, to: SocketPeer) -> Vec<Vec<u8>> {
         let to = to.to_contact();
-        match &self.unvalidated {
-            _ if !self.backlog.contains(to) || self.translation.needs_validation(to) => Vec::new(),
-            _ if !self.handshake.is_connecting(to) => self.backlog.take(to, usize::MAX),
-            Some(budget) => self.backlog.take(to, budget.credit(to)),
-            None => Vec::new(),
+        if !self.backlog.contains(to) {
+            return Vec::new();
         }
+        let must_wait = self.translation.needs_validation(to) || self.handshake.is_connecting(to);
+        if must_wait { Vec::new() } else { self.backlog.take(to) }
     }
 
     /// The number of frames queued for handshakes.
@@ -263,29 +248,14 @@ impl Sessions {
 
     /// Retransmits and times out handshakes. Call it every 100 ms. Returns the number of frames that were dropped
     /// because a peer has not answered.
-    pub fn tick(&mut self, mut send: impl FnMut(SocketPeer, Due<'_>)) -> usize {
+    pub fn tick(&mut self, mut send: impl FnMut(SocketPeer, HandshakeDatagram)) -> usize {
         let mut dropped = 0;
-        for to in
-            self.handshake.tick(|to, packet| send(to, Due::Handshake(&format::encode(packet))))
-        {
+        for to in self.handshake.tick(|to, packet| send(to, format::encode(packet))) {
             self.follow_timeout(to);
             self.note_silent_backend(to);
-            if let Some(budget) = &self.unvalidated {
-                for frame in self.backlog.take(to, budget.allowance()) {
-                    send(to, Due::Frame(&frame));
-                }
-                if self.backlog.note_timeout(to)
-                    && let Some(hello) = self.connect(to)
-                {
-                    send(to, Due::Handshake(&hello));
-                    continue;
-                }
-            }
-            dropped += self.backlog.take(to, usize::MAX).len();
+            dropped += self.backlog.take(to).len();
         }
-        self.noise.tick(&self.handshake, |to, it| {
-            send(to, Due::Handshake(&format::encode_initiation(it)))
-        });
+        self.noise.tick(&self.handshake, |to, it| send(to, format::encode_initiation(it)));
         dropped
     }
 
@@ -302,14 +272,6 @@ impl Sessions {
 
     pub(super) fn has_forward_secrecy(&self, peer: SocketPeer) -> Option<bool> {
         self.handshake.has_forward_secrecy(peer.to_contact())
-    }
-
-    /// An unvalidated address earns credit for each frame that it sends, and the node may send it
-    /// that many bytes. Adds the credit for `frame`, and returns whether any was given.
-    pub(super) fn credit(&mut self, from: SocketPeer, frame: &Bytes) -> bool {
-        let from = from.to_contact();
-        let budget = self.unvalidated.as_mut().filter(|_| !self.handshake.is_validated(from));
-        budget.map(|budget| budget.earn(from, frame)).is_some()
     }
 
     /// The peer whose settings prevent a session, if the latest datagram has shown one.
@@ -348,7 +310,7 @@ mod tests {
     fn shake_hands(both: &mut [Sessions; 2], to: SocketPeer, mut next: Option<HandshakeDatagram>) {
         for receiver in [1, 0, 1] {
             let opened = both[receiver].open(&mut next.expect("a reply"), to.address());
-            let Ok(Opened::Greeting { reply }) = opened else { panic!("{opened:?}") };
+            let Ok(Opened::Handshake { reply }) = opened else { panic!("{opened:?}") };
             next = reply;
         }
     }
@@ -377,11 +339,7 @@ mod tests {
         both[0].set_stage(Encryption::Allow);
         both[1].set_stage(Encryption::Prefer);
         let mut hello = None;
-        both[0].tick(|_, due| {
-            if let Due::Handshake(it) = due {
-                hello = Some(it.clone())
-            }
-        });
+        both[0].tick(|_, datagram| hello = Some(datagram));
         shake_hands(&mut both, to, hello);
         let sessions = &mut both[1];
         let mut out = Vec::new();

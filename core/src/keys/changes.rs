@@ -6,6 +6,7 @@ use super::{Key, KeyId, KeyRing, MAX_KEYS};
 
 /// Why the keys of a node were not changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum KeyRefused {
     /// The node does not have this key.
     #[error("the node does not have the key {id}; install it first")]

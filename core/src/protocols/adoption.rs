@@ -104,6 +104,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The sender was not asked for adoption.
     #[error("this process did not ask it for adoption")]

@@ -58,7 +58,7 @@ pub struct Currency<P: Peer> {
     comparison: Option<Comparison<P>>,
     debts: Debts<P>,
     outage: Option<Outage<P>>,
-    /// The members that run a release without the map. The set is current only during an outage.
+    /// The members without a replica. Only stored traces of the suites have any.
     without_map: BTreeSet<P>,
     writers: Writers,
     survey: Option<Survey<P>>,

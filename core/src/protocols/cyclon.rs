@@ -162,6 +162,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a message, or an entry, is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
     #[error("no exchange awaits this answer")]

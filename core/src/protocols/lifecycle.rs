@@ -276,8 +276,7 @@ impl<P: Peer> Lifecycle<P> {
 
     fn continue_joining(&mut self, context: &mut Context<'_, P, Self>) {
         let view = context.neighborhood();
-        let has_list = self.has_member_list(view) && self.list.is_compatible;
-        if !is_alone(view) && (has_list || self.settings.role == Role::Overlay) {
+        if !is_alone(view) && (self.has_member_list(view) || self.settings.role == Role::Overlay) {
             self.joining.begin(self.settings.role);
         }
         if self.joining.is_due() && !self.list.is_ahead {
@@ -358,13 +357,6 @@ impl<P: Peer> Lifecycle<P> {
         match recipient.evidence_for(recall) {
             Evidence::Enough => context.notify(Notice::Accepted { as_complete: false }),
             Evidence::Against => context.notify(Notice::OtherCluster(from)),
-            // A recall without a name comes from an early build of 0.1.0. Such a build does not
-            // answer `Inquiry`, so no further evidence can be obtained. Accept the recall anyway,
-            // but only after the startup period.
-            Evidence::Open if recall.name.is_none() && self.seeds.has_just_started() => {}
-            Evidence::Open if recall.name.is_none() => {
-                context.notify(Notice::Accepted { as_complete: false });
-            }
             Evidence::Open => {
                 for seed in self.seeds.others().take(MAX_INQUIRIES) {
                     context.send(Message::Inquiry { seed }, &[from]);

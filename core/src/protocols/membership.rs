@@ -92,10 +92,7 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::reach::Uncertainty;
-use crate::{
-    Change, Context, MAX_CHANGES, MAX_FANOUT, Neighborhood, NotAdded, Peer, Protocol, Ticks,
-};
+use crate::{Change, Context, MAX_CHANGES, MAX_FANOUT, NotAdded, Peer, Protocol, Ticks};
 
 pub mod buddy;
 pub mod contacts;
@@ -103,7 +100,6 @@ pub mod exchange;
 pub mod guest;
 mod learning;
 pub mod local_health;
-mod majority;
 pub mod members;
 pub mod message;
 pub mod news;
@@ -694,32 +690,5 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             Change::Up(peer) => self.probing.join(peer),
             Change::Down(peer) => self.probing.remove(&peer),
         }
-    }
-
-    fn is_joining(&self, _: &Neighborhood<P>) -> bool {
-        if self.members().len() <= 1 {
-            return !self.seeds.is_empty();
-        }
-        !self.exchange.is_complete || !self.changes.is_empty()
-    }
-
-    fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
-        let Settings { period, pause, .. } = self.settings;
-        // This node may be a restarted member. Its former cluster retries lost seeds and failed
-        // members at least every `pause` periods, so it may still find this node.
-        let has_just_started = uptime.0 / period.0.max(1) <= pause.into();
-        if has_just_started && self.members().len() <= 1 {
-            return Some(Uncertainty::JustStarted);
-        }
-        let profiles = |is_needed: fn(State) -> bool| {
-            self.members().iter().filter(move |it| is_needed(it.state)).map(|it| &it.profile)
-        };
-        let live = profiles(|it| it.is_live());
-        let failed = profiles(|it| it == State::Failed);
-        (self.members.failed() >= self.size()).then(|| majority::check(live, failed))?
-    }
-
-    fn is_leave(request: &Request<P>) -> bool {
-        matches!(request, Request::Leave)
     }
 }

@@ -197,6 +197,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The pong matches no outstanding ping.
     #[error("no ping awaits this answer")]

@@ -192,6 +192,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a walk has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Failure {
     /// The number of hops is 0 or exceeds [`Settings::max_distance`].
     #[error("invalid walk length; use 1 to `max_distance` hops")]
@@ -209,6 +210,7 @@ pub enum Failure {
 
 /// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The walk has no hop left, or more than allowed.
     #[error("a walk has from 1 to `max_distance` hops left")]

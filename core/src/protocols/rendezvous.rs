@@ -33,7 +33,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Context, Neighborhood, Peer, Protocol, Ticks, as_set, wire_by_serde};
+use crate::{Context, Peer, Protocol, Ticks, as_set, wire_by_serde};
 
 /// The maximum backoff in a small cluster, in periods.
 const PAUSE: u32 = 4;
@@ -155,11 +155,6 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
                 context.notify(Notice::Size(size));
             }
         }
-    }
-
-    fn is_joining(&self, view: &Neighborhood<P>) -> bool {
-        let has_seeds = self.seeds.iter().any(|seed| !view.is_oneself(&seed.peer));
-        has_seeds && view.peers().iter().all(P::is_contact)
     }
 }
 

@@ -95,6 +95,7 @@ pub enum Notice {
 
 /// Why an estimate has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Failure {
     /// Another estimate is in progress.
     #[error("a size estimate is already in progress; wait for its result")]

@@ -25,7 +25,6 @@ use crate::protocols::fixed_size::{self, FixedSize};
 use crate::protocols::rendezvous::{self, Rendezvous};
 use crate::protocols::sample_and_collide::{self, Request as Sample};
 use crate::protocols::{averaging, random_walk, system_size};
-use crate::stacks::member::LAST_TAG;
 use crate::stacks::overlay::{self, Overlay};
 use crate::stacks::size_estimator::{self, SizeEstimator};
 use crate::{Peer, Route, stack};
@@ -39,9 +38,6 @@ stack! {
         rendezvous: Rendezvous(Rendezvous<P>) => route_rendezvous,
     }
 }
-
-#[doc(hidden)]
-pub use PartialView as Crowd;
 
 /// What the layers report.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -59,7 +55,10 @@ pub enum Notice<P: Peer> {
 
 /// The tag of the random walks that the size estimator starts. A walk's result repeats its tag,
 /// which tells this stack where to route the result. The application uses other tags.
-const SAMPLE: u8 = LAST_TAG + 1;
+const SAMPLE: u8 = u8::MAX;
+
+/// The greatest tag that the application may give to a walk.
+pub const LAST_TAG: u8 = SAMPLE - 1;
 
 impl<P: Peer> PartialView<P> {
     /// A node with these layers. `size` is the approximate number of nodes, used until the first

@@ -18,10 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::membership::guest::{self, Guest};
 use crate::protocols::membership::{self, Membership};
-use crate::reach::Uncertainty;
 use crate::stacks::partial_view::{self, PartialView};
 use crate::wire::{Malformed, Reader, Wire, Writer};
-use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Ticks, Wiring};
+use crate::{Change, Context, Never, Peer, Pending, Protocol, Route, Wiring};
 
 /// The membership protocol that maintains the view.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -89,8 +88,8 @@ pub enum Notice<P: Peer> {
     OtherProvider(P),
 }
 
-/// The first byte of each kind of message. The values start at 4, because earlier releases use
-/// smaller values in this byte for other messages.
+/// The first byte of each kind of message. The values start at 4, because smaller values in this
+/// byte mark the messages of other stacks.
 const LIST: u8 = 4;
 const OVERLAY: u8 = 5;
 const OTHER_PROVIDER: u8 = 6;
@@ -258,25 +257,5 @@ impl<P: Peer> Protocol<P> for Provider<P> {
         }
         let size = context.neighborhood().peers().len() as u32 + 1;
         context.notify(Notice::Size(size));
-    }
-
-    fn is_joining(&self, view: &Neighborhood<P>) -> bool {
-        match self {
-            Self::List(it) => it.is_joining(view),
-            Self::Overlay(it) => it.is_joining(view),
-            Self::Guest(it) => it.is_joining(view),
-        }
-    }
-
-    fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
-        match self {
-            Self::List(it) => it.uncertainty(uptime),
-            Self::Overlay(_) => None,
-            Self::Guest(it) => it.uncertainty(uptime),
-        }
-    }
-
-    fn is_leave(request: &Request<P>) -> bool {
-        matches!(request, Request::Leave | Request::List(membership::Request::Leave))
     }
 }

@@ -36,9 +36,6 @@ stack! {
     }
 }
 
-#[doc(hidden)]
-pub use SizeEstimator as Census;
-
 /// What the layers report.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]

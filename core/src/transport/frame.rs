@@ -1,9 +1,7 @@
 //! The frames that endpoints exchange. A frame carries a message of the protocol stack, of a
 //! service, or of a *path* (the reliable channel to one peer).
 //!
-//! The first byte selects the layer. Early builds of 0.1.0 drop an [`Extension`] frame with a
-//! warning. Such a frame is therefore sent only in three cases: in reply to a node that runs a
-//! later release, at the application's request, or to reach a member that does not answer directly.
+//! The first byte selects the layer.
 
 pub(crate) mod reachability;
 
@@ -99,8 +97,7 @@ impl FrameKind {
     }
 }
 
-/// Small control messages that early 0.1.0 does not know. Append new variants, since their order is
-/// the wire format.
+/// Small control messages. Append new variants, since their order is the wire format.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum Extension {
     /// Answers the announcement of a node that joins.
@@ -131,10 +128,9 @@ pub(crate) enum Extension {
     Ages(Box<ArrayVec<ages::Age<SocketPeer>, MAX_AGES>>),
     /// A message between a member and a joiner that replaces a crashed member.
     Replacement(replacement::Message),
-    /// The sender has dropped writes to the map that were meant for the receiver. If `is_direct`, the sender
-    /// is their writer or relays a collector's batches, and has found its own path to the receiver too slow.
-    /// Only release 0.1.6 acts on that flag.
-    MapSkipped { is_direct: bool },
+    /// The sender has dropped writes to the map that were meant for the receiver. The wire format has a
+    /// flag here, which receivers ignore.
+    MapSkipped { reserved: bool },
     /// Tells a collector that an update of the sender was delayed. Unless `is_late`, the update only had to
     /// be retransmitted.
     Complaint { is_late: bool },

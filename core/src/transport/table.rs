@@ -301,13 +301,7 @@ impl Paths {
     }
 
     /// Queues an urgent frame. Such frames have a reserve, so that a full queue does not drop them.
-    pub(super) fn push_urgent(
-        &mut self,
-        now: Duration,
-        to: SocketPeer,
-        bulk: &Bulk,
-        reads_lanes: impl FnOnce() -> bool,
-    ) {
+    pub(super) fn push_urgent(&mut self, now: Duration, to: SocketPeer, bulk: &Bulk) {
         let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);
         let reserve = self.backlog();
         let push = |Path { sender, .. }: &mut Path| {
@@ -316,7 +310,7 @@ impl Paths {
             let queued = in_lane + sender.bulk.bytes() - sender.bulk.request_bytes();
             let urgent = in_lane + sender.bulk.urgent_bytes();
             let fits = queued < most || frame.is_urgent() && urgent < reserve;
-            fits.then(|| sender.push_frame(frame, reads_lanes))
+            fits.then(|| sender.push_frame(frame))
         };
         let is_queued = self.with(now, to, push).flatten().is_some();
         self.dropped += u64::from(!is_queued);

@@ -17,9 +17,6 @@ use crate::util::index::Index;
 #[derive(Clone, Debug, Default)]
 pub struct PeerIndex(Index);
 
-#[doc(hidden)]
-pub use PeerIndex as Places;
-
 impl PeerIndex {
     /// Indexes a list of peers.
     #[must_use]

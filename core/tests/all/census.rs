@@ -1,19 +1,15 @@
-//! Estimates of the cluster size, from samples and from counts, and their use by broadcast.
+//! Estimates of the cluster size, from samples and from counts, and their use in a partial view.
 
 use rumormill_core::protocols::averaging::{self, Averaged};
-use rumormill_core::protocols::periodic_gossip::Mode;
 use rumormill_core::protocols::random_walk;
-use rumormill_core::protocols::renyi_erdos::{self, Fanout};
+use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::protocols::sample_and_collide::{
     self, Failure, Period, Request, SampleAndCollide,
 };
-use rumormill_core::protocols::search::Search;
 use rumormill_core::protocols::system_size::{self, SystemSize};
-use rumormill_core::stacks::broadcast::Broadcast;
-use rumormill_core::stacks::member::{self, LAST_TAG, Member};
 use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::stacks::size_estimator::Census;
-use rumormill_core::stacks::{broadcast, size_estimator as size};
+use rumormill_core::stacks::partial_view::{self, LAST_TAG, PartialView};
+use rumormill_core::stacks::size_estimator::{self as size, SizeEstimator};
 use rumormill_core::{Draw, Event, Script, SocketPeer, Ticks};
 
 use crate::common::{
@@ -131,76 +127,48 @@ fn the_size_is_told_with_the_confidence_of_the_counts_that_are_left() {
     }
 }
 
-fn member() -> Machine<SocketPeer, Member<SocketPeer>> {
+fn member(neighbors: &[SocketPeer]) -> Machine<SocketPeer, PartialView<SocketPeer>> {
     let overlay = Overlay::new(overlaid(3), Vec::new());
-    let broadcast = Broadcast::new(5, common::flood(), common::gossip(Mode::Pull));
-    let search = Search::new(common::searching());
-    let member = Member::new(overlay, broadcast, search, Census::new(census(), 7));
-    Machine::with_capacity(peer_at(0, 1), [peer_at(1, 1)], 3, member)
+    let estimator = SizeEstimator::new(census(), 7);
+    let view = PartialView::new(5, overlay, estimator, Rendezvous::new(Ticks(10), []));
+    Machine::with_capacity(peer_at(0, 1), neighbors.iter().copied(), 3, view)
 }
 
 #[test]
 fn a_sample_is_the_end_of_a_walk_of_the_overlay() {
-    let mut machine = member();
-    let effects = machine.ask(member::Request::estimate_size());
+    let mut machine = member(&[peer_at(1, 1)]);
+    let effects = machine.ask(partial_view::Request::estimate_size());
     let walks = common::sent(&effects);
-    let walk = |message: &member::Message<SocketPeer>| match message {
-        member::Message::Overlay(overlay::Message::Walk(random_walk::Message::Walk(walk))) => {
-            walk.hop.number
-        }
+    let walk = |message: &partial_view::Message<SocketPeer>| match message {
+        partial_view::Message::Overlay(overlay::Message::Walk(random_walk::Message::Walk(
+            walk,
+        ))) => walk.hop.number,
         other => panic!("{other:?}"),
     };
     assert_eq!(walks.iter().map(|(_, message)| walk(message)).collect::<Vec<_>>(), [0, 1]);
     let end = random_walk::Message::End { number: 1, left: 0, path: Vec::new() };
     let effects =
-        machine.receive(peer_at(2, 1), member::Message::Overlay(overlay::Message::Walk(end)));
+        machine.receive(peer_at(2, 1), partial_view::Message::Overlay(overlay::Message::Walk(end)));
     assert_eq!(notices(&effects), []);
     assert_eq!(machine.node.protocol.census.sampling.drawn(), Some((1, 0)));
 }
 
 #[test]
 fn the_application_cannot_name_the_walks_of_the_census() {
-    let request = member::Request::<u32>::random_node(u8::MAX);
-    assert_eq!(request, member::Request::random_node(LAST_TAG));
-    let mut machine = Machine::new(
-        peer_at(0, 1),
-        [],
-        Member::new(
-            Overlay::new(overlaid(3), Vec::new()),
-            Broadcast::new(5, common::flood(), common::gossip(Mode::Pull)),
-            Search::new(common::searching()),
-            Census::new(census(), 7),
-        ),
-    );
-    let failed = notices(&machine.ask(member::Request::random_node(u8::MAX)));
+    let request = partial_view::Request::<u32>::random_node(u8::MAX);
+    assert_eq!(request, partial_view::Request::random_node(LAST_TAG));
+    let mut machine = member(&[]);
+    let failed = notices(&machine.ask(partial_view::Request::random_node(u8::MAX)));
     let (tag, failure) = (LAST_TAG, random_walk::Failure::NoNeighbor);
     let notice = overlay::Notice::Walk(random_walk::Notice::Failed { tag, failure });
-    assert_eq!(failed, [member::Notice::Overlay(notice)]);
-}
-
-#[test]
-fn broadcast_draws_its_fanout_from_the_upper_end() {
-    let mut machine = member();
-    let fanout = |machine: &Machine<SocketPeer, Member<SocketPeer>>| {
-        machine.node.protocol.broadcast.forward.fanout()
-    };
-    let reaching = |size| Fanout::reaching(size, common::flood().margin);
-    let size_5 = renyi_erdos::Request::Size(5);
-    machine.ask(member::Request::Broadcast(broadcast::Request::Forward(size_5)));
-    assert_eq!(fanout(&machine), reaching(5));
-    let parts = averaged(&[1, 2, 8]);
-    let request = size::Request::Size(system_size::Request(parts.clone()));
-    let notices = notices(&machine.ask(member::Request::Census(request)));
-    let estimated = system_size::Notice::Estimated { averaged: parts, low: 1, high: 8 };
-    assert_eq!(notices, [member::Notice::Census(size::Notice::Size(estimated))]);
-    assert_eq!(fanout(&machine), reaching(8));
+    assert_eq!(failed, [partial_view::Notice::Overlay(notice)]);
 }
 
 #[test]
 fn a_supplied_value_is_averaged() {
-    let mut machine = member();
-    machine.ask(member::Request::supply(-9));
-    let period = member::Timer::Census(size::Timer::Averaging(averaging::Timer::Period));
+    let mut machine = member(&[peer_at(1, 1)]);
+    machine.ask(partial_view::Request::supply(-9));
+    let period = partial_view::Timer::Census(size::Timer::Averaging(averaging::Timer::Period));
     let draws = [Draw::Below { outcomes: census().averaging.tickets, got: 1 }];
     let mut random = Script::new(&draws);
     for _ in 1..census().averaging.listens {

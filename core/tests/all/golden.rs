@@ -14,11 +14,8 @@ use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::streams::{self, Streams};
 use rumormill_core::rumor::Id;
-use rumormill_core::stacks::broadcast::{self, Broadcast};
 use rumormill_core::stacks::delivery::{self, Delivery};
-use rumormill_core::stacks::member::{self, Member};
 use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::stacks::size_estimator::Census;
 use rumormill_core::{Neighborhood, Node, Protocol};
 
 use crate::common::{
@@ -105,13 +102,6 @@ fn membership() {
     assert_eq!(hash, 0x288e_49d7_60dc_0a61, "{hash:#018x}");
 }
 
-#[test]
-fn the_default_stack() {
-    let stack = Broadcast::new(20, flood(), gossip(Mode::PushPull));
-    let hash = hash_of_a_run(&stack, broadcast::Request::broadcast);
-    assert_eq!(hash, 0x7640_b161_7178_e999, "{hash:#018x}");
-}
-
 /// Twenty nodes with five neighbours each, and capacity for three more.
 fn over_views<X: Protocol<u32>>(protocol: &X) -> Vec<Node<u32, X>> {
     let node = |me: u32| {
@@ -195,27 +185,12 @@ fn cyclon() {
 }
 
 #[test]
-fn the_overlay_and_a_member_of_it() {
+fn the_overlay() {
     let overlay = Overlay::new(overlaid(7), vec![0]);
     let ask = |step: u32| match step % 50 {
         0 => overlay::Request::leave(),
         _ => overlay::Request::random_node(step as u8),
     };
-    let alone = hash_over_views(&overlay, ask);
-    let broadcast = Broadcast::new(20, flood(), gossip(Mode::PushPull));
-    let ask = |step: u32| {
-        let payload = Bytes::copy_from_slice(&step.to_le_bytes());
-        match step % 3 {
-            0 => {
-                let mode = search::Mode::Flood { ttl: 3, degree: 2 };
-                member::Request::search(step as u8, payload, mode)
-            }
-            _ => member::Request::broadcast(payload),
-        }
-    };
-    let searching = Search::new(common::searching());
-    let census = Census::new(common::census(), 7);
-    let member = Member::new(overlay, broadcast, searching, census);
-    let hashes = [alone, hash_over_views(&member, ask)];
-    assert_eq!(hashes, [0xcbc1_2373_8502_c0a7, 0xfb42_147a_b8e2_04a3], "{hashes:#018x?}");
+    let hash = hash_over_views(&overlay, ask);
+    assert_eq!(hash, 0xcbc1_2373_8502_c0a7, "{hash:#018x}");
 }

@@ -2,7 +2,7 @@
 
 use rumormill_core::analysis::horizon::{Flood, Hop, Links, Refused, tree};
 use rumormill_core::analysis::recall::{
-    Infeasible, Limits, Overlay, Plan, Wanted, holders, needed, plan,
+    Infeasible, Limits, Overlay, Plan, RequiredRecall, holders, needed, plan,
 };
 
 /// A flood without losses, in which each node queries all its neighbours.
@@ -126,11 +126,11 @@ fn impossible_floods_are_refused() {
     assert!(refused(one_way(10, 3, 3, f64::NAN)).is_err());
 }
 
-const WANTED: Wanted = Wanted { recall: 0.9, probability: 0.95, replicated: 0.01 };
+const WANTED: RequiredRecall = RequiredRecall { recall: 0.9, probability: 0.95, replicated: 0.01 };
 const OVERLAY: Overlay = Overlay { size: 10_000, view: 20, loss: 0.0 };
 const LIMITS: Limits = Limits { ttl: 10, degree: 20 };
 
-fn planned(wanted: Wanted, overlay: Overlay, limits: Limits) -> Plan {
+fn planned(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Plan {
     plan(wanted, overlay, limits).expect("a plan")
 }
 
@@ -139,7 +139,7 @@ fn planned(wanted: Wanted, overlay: Overlay, limits: Limits) -> Plan {
 /// failures is reserved for the flood.
 #[test]
 fn a_plan_of_one_hop_matches_hand_computed_values() {
-    let wanted = Wanted { recall: 1.0, probability: 0.9, replicated: 0.05 };
+    let wanted = RequiredRecall { recall: 1.0, probability: 0.9, replicated: 0.05 };
     let overlay = Overlay { size: 20, view: 19, loss: 0.0 };
     let Plan { ttl, degree, probability, recall, asked, queries, hits } =
         planned(wanted, overlay, Limits { ttl: 1, degree: 19 });
@@ -154,7 +154,7 @@ fn a_plan_of_one_hop_matches_hand_computed_values() {
 fn a_plan_expects_more_than_is_wanted_and_does_what_is_wanted_with_less() {
     for loss in [0.0, 0.02, 0.05] {
         let overlay = Overlay { loss, ..OVERLAY };
-        let wanted = Wanted { recall: 0.6, ..WANTED };
+        let wanted = RequiredRecall { recall: 0.6, ..WANTED };
         let plan = planned(wanted, overlay, LIMITS);
         assert!(plan.recall > wanted.recall && plan.probability >= wanted.probability, "{plan:?}");
         assert!(plan.asked <= 9999.0 && plan.messages() == plan.queries + plan.hits);
@@ -166,7 +166,7 @@ fn a_plan_expects_more_than_is_wanted_and_does_what_is_wanted_with_less() {
     }
 }
 
-fn plan_or_nothing(wanted: Wanted, overlay: Overlay, limits: Limits) -> Option<Plan> {
+fn plan_or_nothing(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Option<Plan> {
     plan(wanted, overlay, limits).ok()
 }
 
@@ -174,9 +174,9 @@ fn plan_or_nothing(wanted: Wanted, overlay: Overlay, limits: Limits) -> Option<P
 fn higher_goals_cost_more_and_wider_limits_do_not() {
     let price = |wanted, limits| planned(wanted, OVERLAY, limits).messages();
     let usual = price(WANTED, LIMITS);
-    assert!(price(Wanted { recall: 0.99, ..WANTED }, LIMITS) > usual);
-    assert!(price(Wanted { probability: 0.999, ..WANTED }, LIMITS) > usual);
-    assert!(price(Wanted { recall: 0.5, ..WANTED }, LIMITS) < usual);
+    assert!(price(RequiredRecall { recall: 0.99, ..WANTED }, LIMITS) > usual);
+    assert!(price(RequiredRecall { probability: 0.999, ..WANTED }, LIMITS) > usual);
+    assert!(price(RequiredRecall { recall: 0.5, ..WANTED }, LIMITS) < usual);
     assert!(price(WANTED, Limits { ttl: 5, ..LIMITS }) >= usual);
     assert!(price(WANTED, Limits { degree: 32, ..LIMITS }) <= usual);
 }
@@ -184,7 +184,7 @@ fn higher_goals_cost_more_and_wider_limits_do_not() {
 /// If all other nodes are holders, the recall equals the share of them that the flood reaches.
 #[test]
 fn if_all_processes_are_holders_recall_is_the_share_that_is_asked() {
-    let wanted = Wanted { recall: 0.99, probability: 0.99, replicated: 1.0 };
+    let wanted = RequiredRecall { recall: 0.99, probability: 0.99, replicated: 1.0 };
     let plan = planned(wanted, OVERLAY, LIMITS);
     assert!(plan.asked >= 0.99 * 9999.0, "{plan:?}");
 }
@@ -193,18 +193,18 @@ fn if_all_processes_are_holders_recall_is_the_share_that_is_asked() {
 fn impossible_plans_are_refused() {
     let refused = |wanted, overlay, limits| plan(wanted, overlay, limits).expect_err("no plan");
     for wanted in [
-        Wanted { recall: 0.0, ..WANTED },
-        Wanted { recall: 1.1, ..WANTED },
-        Wanted { probability: 0.0, ..WANTED },
-        Wanted { probability: 1.0, ..WANTED },
-        Wanted { replicated: -0.1, ..WANTED },
-        Wanted { replicated: f64::NAN, ..WANTED },
-        Wanted { recall: f64::NAN, ..WANTED },
+        RequiredRecall { recall: 0.0, ..WANTED },
+        RequiredRecall { recall: 1.1, ..WANTED },
+        RequiredRecall { probability: 0.0, ..WANTED },
+        RequiredRecall { probability: 1.0, ..WANTED },
+        RequiredRecall { replicated: -0.1, ..WANTED },
+        RequiredRecall { replicated: f64::NAN, ..WANTED },
+        RequiredRecall { recall: f64::NAN, ..WANTED },
     ] {
         assert_eq!(refused(wanted, OVERLAY, LIMITS), Infeasible::Wanted);
     }
     let (size, replicated) = (10_000, 0.000_04);
-    let refusal = refused(Wanted { replicated, ..WANTED }, OVERLAY, LIMITS);
+    let refusal = refused(RequiredRecall { replicated, ..WANTED }, OVERLAY, LIMITS);
     assert_eq!(refusal, Infeasible::NobodyHasIt { size, replicated });
     let view = Overlay { view: 10_000, ..OVERLAY };
     let refusal = Refused::View { size, view: 10_000 };
@@ -217,7 +217,7 @@ fn impossible_plans_are_refused() {
     }
     // From four hops away, two in five hits come back.
     let lossy = Overlay { loss: 0.2, ..OVERLAY };
-    let most = Wanted { recall: 0.6, ..WANTED };
+    let most = RequiredRecall { recall: 0.6, ..WANTED };
     assert!(matches!(refused(most, lossy, LIMITS), Infeasible::Limits { best } if best < 0.01));
     let deaf = Overlay { loss: 1.0, ..OVERLAY };
     assert_eq!(refused(WANTED, deaf, LIMITS), Infeasible::Limits { best: 0.0 });

@@ -69,7 +69,7 @@ fn status(stage: Stage) -> Message<SocketPeer> {
 /// The node finds member 1, which stays silent until it is skipped.
 fn found_cluster(node: &mut Node) {
     node.node.neighborhood.add(peer_at(1, 2)).expect("a new member");
-    node.ask(Request::Observe(List { is_complete: true, is_compatible: true, ..List::default() }));
+    node.ask(Request::Observe(List { is_complete: true, ..List::default() }));
     for _ in 0..settings(Role::Member).attempts {
         let attempt = node.ask(Request::Continue(Work::default()));
         assert_eq!(sent(&attempt), [(vec![peer_at(1, 2)], Message::Announce)]);

@@ -3,7 +3,6 @@
 mod adoption;
 mod analysis;
 mod averaging;
-mod broadcast;
 mod census;
 mod cluster;
 mod common;

@@ -20,11 +20,10 @@ use rumormill_core::protocols::streams::{self, Streams};
 use rumormill_core::rand::RngExt;
 use rumormill_core::reach::{Goal, Millionths};
 use rumormill_core::rumor::Id;
-use rumormill_core::stacks::broadcast::{self, Broadcast};
 use rumormill_core::stacks::delivery::{self, Delivery};
-use rumormill_core::stacks::member::{self, Member};
 use rumormill_core::stacks::overlay::Overlay;
-use rumormill_core::stacks::size_estimator::Census;
+use rumormill_core::stacks::partial_view::{self, PartialView};
+use rumormill_core::stacks::size_estimator::SizeEstimator;
 use rumormill_core::trace::{Record, ReplayError, replay};
 use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
@@ -218,15 +217,6 @@ fn the_rendezvous_ignores_names() {
 }
 
 #[test]
-fn the_default_stack_ignores_names() {
-    let stack = Broadcast::new(GROUP.into(), flood(), gossip(Mode::PushPull));
-    let ask = |step| broadcast::Request::broadcast(payload(step));
-    for seed in 0..10 {
-        under_other_names(&stack, seed, ask).expect("the same run");
-    }
-}
-
-#[test]
 fn the_protocols_that_change_views_ignore_names() {
     let managing = NeighborManagement::new(common::managed(4), vec![Named(0), Named(1)]);
     let manage = |step: u32| match step % 9 {
@@ -264,21 +254,19 @@ fn the_protocols_that_change_views_ignore_names() {
 }
 
 #[test]
-fn a_member_of_an_overlay_ignores_names() {
-    let broadcast = Broadcast::new(GROUP.into(), flood(), gossip(Mode::PushPull));
-    let overlay = Overlay::new(overlaid(4), vec![Named(0), Named(1)]);
-    let searching = Search::new(common::searching());
-    let census = Census::new(common::census(), 7);
-    let member = Member::new(overlay, broadcast, searching, census);
+fn a_partial_view_ignores_names() {
+    let seeds = [Named(0), Named(1)];
+    let overlay = Overlay::new(overlaid(4), seeds.into());
+    let estimator = SizeEstimator::new(common::census(), 7);
+    let rendezvous = Rendezvous::new(Ticks(10), seeds);
+    let stack = PartialView::new(GROUP.into(), overlay, estimator, rendezvous);
     let ask = |step| match step % 20 {
-        0 => member::Request::leave(),
-        1..8 => member::Request::random_node(step as u8),
-        8..12 => member::Request::Search(search(step)),
-        _ => member::Request::broadcast(payload(step)),
+        0 => partial_view::Request::leave(),
+        _ => partial_view::Request::random_node(step as u8),
     };
     for seed in 0..10 {
-        let trace = run_recorded(with_views(&member), seed, 2000, ask);
-        replayed::<Member<Named>>(&trace, seed).expect("the same run");
+        let trace = run_recorded(with_views(&stack), seed, 2000, ask);
+        replayed::<PartialView<Named>>(&trace, seed).expect("the same run");
     }
 }
 

@@ -4,10 +4,8 @@ use std::marker::PhantomData;
 
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::fixed_size::{self, FixedSize};
-use rumormill_core::protocols::periodic_gossip::Mode;
 use rumormill_core::protocols::renyi_erdos::{self, Fanout, RenyiErdos};
 use rumormill_core::rumor::Notice;
-use rumormill_core::stacks::broadcast::{self, Broadcast};
 use rumormill_core::wire::{Header, Label, Malformed, decode_frame, encode_frame};
 use rumormill_core::{
     Context, Effect, Epoch, Event, MAX_REQUESTS, Never, Peer, Protocol, Route, Ticks, stack,
@@ -15,7 +13,7 @@ use rumormill_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::common::{Machine, NoDraw, flood, gossip, notices, rumor, sent, source};
+use crate::common::{Machine, NoDraw, flood, notices, rumor, sent, source};
 
 /// A layer of a user: counts deliveries, and sends the count to a neighbour now and then.
 mod census {
@@ -99,18 +97,15 @@ mod nested {
     use super::*;
 
     stack! {
-        /// The `Broadcast` stack with counted deliveries.
+        /// A counted broadcast whose deliveries are counted once more.
         pub(crate) struct Nested<P> notifies Bytes {
             census: Census(Census) => tell_application,
-            inner: Inner(Broadcast<P>) => tell_census,
+            inner: Inner(Counted<P>) => tell_census,
         }
     }
 
-    fn tell_census<P: Peer>(notice: Notice<P>) -> Route<Request<P>, Bytes> {
-        match notice {
-            Notice::Delivered(rumor) => Route::Layer(Request::Census(CountIt(rumor.payload))),
-            _ => Route::Nowhere,
-        }
+    fn tell_census<P: Peer>(payload: Bytes) -> Route<Request<P>, Bytes> {
+        Route::Layer(Request::Census(CountIt(payload)))
     }
 
     fn tell_application<P: Peer>(payload: Bytes) -> Route<Request<P>, Bytes> {
@@ -226,17 +221,18 @@ fn each_layer_starts_and_asks_the_others() {
 
 #[test]
 fn a_stack_is_a_layer_like_any_other() {
-    let inner = Broadcast::new(10, flood(), gossip(Mode::Push));
+    let inner = counted().node.protocol;
     let nested = Nested { census: Census::default(), inner };
     let mut machine = Machine::new(0_u32, 1..10, nested);
     machine.act(Event::Start, &mut NoDraw);
     let payload = Bytes::from_static(b"news");
-    let request = nested::Request::Inner(broadcast::Request::broadcast(payload.clone()));
+    let broadcast = renyi_erdos::Request::Broadcast(payload.clone());
+    let request = nested::Request::Inner(counted_broadcast::Request::Broadcast(broadcast));
     let effects = machine.act(Event::Request(request), &mut source(1));
     assert_eq!(notices(&effects), [payload]);
     assert_eq!(machine.node.protocol.census.count, 1);
     let sent = sent(&effects);
-    let [(_, nested::Message::Inner(broadcast::Message::Forward(_)))] = &sent[..] else {
+    let [(_, nested::Message::Inner(counted_broadcast::Message::Broadcast(_)))] = &sent[..] else {
         panic!("{sent:?} is not one message of the innermost layer");
     };
 }
@@ -246,7 +242,7 @@ fn messages_of_a_stack_are_encoded_and_an_unknown_layer_is_refused() {
     type Message = nested::Message<u32>;
     let messages = [
         Message::Census(census::Counted(u32::MAX)),
-        Message::Inner(broadcast::Message::Forward(rumor(3, u64::MAX, 9))),
+        Message::Inner(counted_broadcast::Message::Broadcast(rumor(3, u64::MAX, 9))),
     ];
     let header = Header { label: Label::default(), from: Epoch(1), to: Epoch(2) };
     for message in messages {

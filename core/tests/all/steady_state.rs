@@ -3,12 +3,11 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::periodic_gossip::{self, Mode};
+use rumormill_core::protocols::periodic_gossip::{self, Message, Mode, PeriodicGossip};
 use rumormill_core::protocols::random_walk;
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::rumor::{Notice, Rumor};
 use rumormill_core::seen::Memory;
-use rumormill_core::stacks::broadcast::{Broadcast, Message, Timer};
 use rumormill_core::stacks::overlay::{Overlay, Request, Settings};
 use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
 use rumormill_core::{
@@ -84,44 +83,42 @@ fn bare_broadcast_allocates_nothing() {
     assert!(tally.sent >= 3 * ORIGINS as usize);
 }
 
-/// Checks the stack with socket peers and a buffer of this size. `crowded_out` is the expected
+/// Checks periodic gossip with socket peers and a buffer of this size. `crowded_out` is the expected
 /// number of evicted rumors.
-fn broadcast_allocates_nothing(buffer: u16, crowded_out: usize) {
-    let forward = renyi_erdos::Settings { memory: MEMORY, ..flood() };
-    let repair = periodic_gossip::Settings {
+fn gossip_allocates_nothing(buffer: u16, crowded_out: usize) {
+    let settings = periodic_gossip::Settings {
         memory: MEMORY,
         buffer,
         hot: NonZeroU16::new(1).into(),
         ..gossip(Mode::PushPull)
     };
     let neighborhood = Neighborhood::of(socket(0), (1..=30).map(socket));
-    let mut node = Node::new(neighborhood, Broadcast::new(31, forward, repair));
+    let mut node = Node::new(neighborhood, PeriodicGossip::new(settings));
     let mut effects = Effects::new();
     node.handle(Event::Start, &mut source(3), &mut effects);
     let round = |sequence| {
         let origins = (100..100 + ORIGINS).map(socket);
-        origins.map(|origin| Message::Forward(arrived(origin, sequence))).collect()
+        origins.map(|origin| Message::Push { rumors: vec![arrived(origin, sequence)] }).collect()
     };
     receive(&mut node, &mut effects, round(0));
-    let period = Event::Timer(Timer::Repair(periodic_gossip::Period));
+    let period = Event::Timer(periodic_gossip::Period);
     if crowded_out == 0 {
         node.handle(period, &mut source(4), &mut effects);
-        assert_eq!(node.protocol.repair.hot().count(), 0);
+        assert_eq!(node.protocol.hot().count(), 0);
     }
     let tally = receive(&mut node, &mut effects, round(1));
     assert_eq!((tally.allocated, tally.delivered), (0, ORIGINS as usize));
     assert_eq!(tally.crowded_out, crowded_out);
-    assert!(tally.sent >= 3 * ORIGINS as usize);
 }
 
 #[test]
-fn the_stack_allocates_nothing_while_its_buffer_fills() {
-    broadcast_allocates_nothing(2000, 0);
+fn gossip_allocates_nothing_while_its_buffer_fills() {
+    gossip_allocates_nothing(2000, 0);
 }
 
 #[test]
-fn the_stack_allocates_nothing_while_its_buffer_is_full() {
-    broadcast_allocates_nothing(16, ORIGINS as usize);
+fn gossip_allocates_nothing_while_its_buffer_is_full() {
+    gossip_allocates_nothing(16, ORIGINS as usize);
 }
 
 /// The allocations in each round, among thirty nodes with eight neighbours each. In a round, all

@@ -5,7 +5,6 @@ use std::cell::Cell;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::stacks::broadcast::{self, Broadcast};
 use rumormill_core::trace::{Difference, Record, ReplayError, Replayed, Title, replay};
 use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol};
 use serde::{Deserialize, Serialize};
@@ -33,11 +32,6 @@ fn gossiping(mode: Mode, seed: u64, steps: u32) -> Vec<u8> {
     run_recorded(group(&PeriodicGossip::new(gossip(mode))), seed, steps, ask)
 }
 
-fn broadcasting(seed: u64, steps: u32) -> Vec<u8> {
-    let stack = Broadcast::new(GROUP, flood(), gossip(Mode::PushPull));
-    run_recorded(group(&stack), seed, steps, |step| broadcast::Request::broadcast(payload(step)))
-}
-
 #[test]
 fn runs_replay_to_the_last_byte() {
     let eventful = |replayed: Result<Replayed, ReplayError>| {
@@ -50,7 +44,6 @@ fn runs_replay_to_the_last_byte() {
         for mode in [Mode::Push, Mode::Pull, Mode::PushPull] {
             eventful(replay::<u32, PeriodicGossip<u32>>(&gossiping(mode, seed, 2000)));
         }
-        eventful(replay::<u32, Broadcast<u32>>(&broadcasting(seed, 2000)));
     }
 }
 
@@ -61,7 +54,7 @@ fn consequences(trace: &[u8]) -> Vec<bool> {
     while !rest.is_empty() {
         let (record, after) = postcard::take_from_bytes(rest).expect("an entry");
         let given = match record {
-            Record::<u32, Broadcast<u32>>::Begin(_) => rest.len() - after.len(),
+            Record::<u32, PeriodicGossip<u32>>::Begin(_) => rest.len() - after.len(),
             Record::Step { event, .. } => 2 + size(postcard::to_allocvec(&event).expect("bytes")),
             Record::End { .. } => 2,
         };
@@ -77,13 +70,13 @@ fn consequences(trace: &[u8]) -> Vec<bool> {
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn flipped_bits_are_detected_and_harmless() {
-    let trace = broadcasting(1, 120);
+    let trace = gossiping(Mode::PushPull, 1, 120);
     let noticed_for_sure = consequences(&trace);
     let (mut noticed, mut missed) = (0, 0);
     for bit in 0..8 * trace.len() {
         let mut flipped = trace.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
-        let possible = replay::<u32, Broadcast<u32>>(&flipped).is_ok();
+        let possible = replay::<u32, PeriodicGossip<u32>>(&flipped).is_ok();
         assert!(!(possible && noticed_for_sure[bit / 8]), "byte {}", bit / 8);
         if possible { missed += 1 } else { noticed += 1 }
     }

@@ -4,13 +4,12 @@ use proptest::prelude::*;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::averaging::{self, MAX_COUNTS};
 use rumormill_core::protocols::cyclon::{self, Entry, MAX_LENGTH};
-use rumormill_core::protocols::periodic_gossip::{self, MAX_RUMORS, Verdict};
+use rumormill_core::protocols::periodic_gossip::{self, MAX_RUMORS, Message, Verdict};
 use rumormill_core::protocols::random_walk::{self, Hop, MAX_PATH, Mode, Walk};
 use rumormill_core::protocols::search::{self, MAX_QUERY, MAX_RESULT, MAX_RESULTS, Way};
 use rumormill_core::protocols::{adoption, neighbor_management};
 use rumormill_core::rumor::{Id, MAX_PAYLOAD, Rumor};
-use rumormill_core::stacks::broadcast::Message;
-use rumormill_core::stacks::{member, overlay};
+use rumormill_core::stacks::overlay;
 use rumormill_core::wire::{
     Header, Label, MAGIC, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, VERSION, Wire, decode_frame,
     encode_frame,
@@ -56,22 +55,21 @@ fn rumors<P: Peer>(origins: impl Strategy<Value = P>) -> impl Strategy<Value = R
     })
 }
 
-/// Every kind of message of the `Broadcast` stack.
+/// Every kind of message of periodic gossip.
 fn messages<P: Peer>(
     origins: impl Strategy<Value = P> + Clone,
 ) -> impl Strategy<Value = Message<P>> {
     use periodic_gossip::Message::{Exchange, Feedback, Pull, Push};
     let some = proptest::collection::vec(rumors(origins.clone()), 0..=8);
-    let have = proptest::collection::vec(rumors(origins.clone()), 0..=MAX_RUMORS)
+    let have = proptest::collection::vec(rumors(origins), 0..=MAX_RUMORS)
         .prop_map(|rumors| rumors.iter().map(|rumor| rumor.id).collect::<Vec<_>>());
     let verdict = |(index, id)| Verdict { id, needed: index % 3 == 0 };
-    let gossip = (0..4, have, some).prop_map(move |(kind, have, rumors)| match kind {
+    (0..4, have, some).prop_map(move |(kind, have, rumors)| match kind {
         0 => Pull { have },
         1 => Exchange { have, rumors },
         2 => Push { rumors },
         _ => Feedback { verdicts: have.into_iter().enumerate().map(verdict).collect() },
-    });
-    prop_oneof![rumors(origins).prop_map(Message::Forward), gossip.prop_map(Message::Repair)]
+    })
 }
 
 /// Every kind of message of the overlay.
@@ -124,17 +122,6 @@ fn searches<P: Peer>(peers: impl Strategy<Value = P>) -> impl Strategy<Value = s
     )
 }
 
-/// Every kind of message of a member.
-fn member_messages<P: Peer>(
-    peers: impl Strategy<Value = P> + Clone + 'static,
-) -> impl Strategy<Value = member::Message<P>> {
-    prop_oneof![
-        5 => overlay_messages(peers.clone()).prop_map(member::Message::Overlay),
-        1 => messages(peers.clone()).prop_map(member::Message::Broadcast),
-        2 => searches(peers).prop_map(member::Message::Search),
-    ]
-}
-
 /// Every kind of message of averaging.
 fn averaging_messages<P: Peer>(
     peers: impl Strategy<Value = P> + Clone,
@@ -177,19 +164,20 @@ fn decoded_of_averaging<P: Peer>(
     Ok(read)
 }
 
-fn decoded_of_member<P: Peer>(
+fn decoded_of_overlay<P: Peer>(
     label: &Label,
     frame: Vec<u8>,
-) -> Result<(Header, member::Message<P>), Malformed> {
+) -> Result<(Header, overlay::Message<P>), Malformed> {
     use random_walk::Message::{End, Walk as Passes};
-    let read = decode_frame::<member::Message<P>>(label, &Bytes::from(frame))?;
-    if let member::Message::Overlay(overlay::Message::Walk(
-        End { path, .. } | Passes(Walk { path, .. }),
-    )) = &read.1
-    {
+    let read = decoded_as::<overlay::Message<P>>(label, frame)?;
+    if let overlay::Message::Walk(End { path, .. } | Passes(Walk { path, .. })) = &read.1 {
         assert!(path.len() <= MAX_PATH);
     }
     Ok(read)
+}
+
+fn decoded_as<M: Wire>(label: &Label, frame: Vec<u8>) -> Result<(Header, M), Malformed> {
+    decode_frame(label, &Bytes::from(frame))
 }
 
 fn decoded<P: Peer>(label: &Label, frame: Vec<u8>) -> Result<(Header, Message<P>), Malformed> {
@@ -205,12 +193,10 @@ fn decoded<P: Peer>(label: &Label, frame: Vec<u8>) -> Result<(Header, Message<P>
 fn keeps_to_the_bounds<P: Peer>(message: &Message<P>, datagram: &Bytes) {
     use periodic_gossip::Message::{Exchange, Feedback, Pull, Push};
     let (have, rumors): (&[_], &[_]) = match message {
-        Message::Size(never) => match *never {},
-        Message::Forward(rumor) => (&[], std::slice::from_ref(rumor)),
-        Message::Repair(Pull { have }) => (have, &[]),
-        Message::Repair(Exchange { have, rumors }) => (have, rumors),
-        Message::Repair(Push { rumors }) => (&[], rumors),
-        Message::Repair(Feedback { verdicts }) => {
+        Pull { have } => (have, &[]),
+        Exchange { have, rumors } => (have, rumors),
+        Push { rumors } => (&[], rumors),
+        Feedback { verdicts } => {
             assert!(verdicts.len() <= MAX_RUMORS);
             (&[], &[])
         }
@@ -261,19 +247,29 @@ proptest! {
     }
 
     #[test]
-    fn every_message_of_a_member_among_sockets(
+    fn every_message_of_an_overlay_among_sockets(
         header in headers(),
-        message in member_messages(sockets()),
+        message in overlay_messages(sockets()),
     ) {
-        is_read_back_and_damage_is_noticed(header, message, decoded_of_member)?;
+        is_read_back_and_damage_is_noticed(header, message, decoded_of_overlay)?;
     }
 
     #[test]
-    fn every_message_of_a_member_among_numbers(
+    fn every_message_of_an_overlay_among_numbers(
         header in headers(),
-        message in member_messages(any::<u16>()),
+        message in overlay_messages(any::<u16>()),
     ) {
-        is_read_back_and_damage_is_noticed(header, message, decoded_of_member)?;
+        is_read_back_and_damage_is_noticed(header, message, decoded_of_overlay)?;
+    }
+
+    #[test]
+    fn every_rumor(header in headers(), rumor in rumors(sockets())) {
+        is_read_back_and_damage_is_noticed(header, rumor, decoded_as)?;
+    }
+
+    #[test]
+    fn every_message_of_a_search(header in headers(), message in searches(sockets())) {
+        is_read_back_and_damage_is_noticed(header, message, decoded_as)?;
     }
 
     #[test]
@@ -294,7 +290,8 @@ proptest! {
         let mut framed = vec![MAGIC[0], MAGIC[1], VERSION, 0, 1, 1];
         framed.extend(bytes);
         let _ = decoded::<SocketPeer>(&label(""), framed.clone());
-        let _ = decoded_of_member::<SocketPeer>(&label(""), framed.clone());
+        let _ = decoded_of_overlay::<SocketPeer>(&label(""), framed.clone());
+        let _ = decoded_as::<search::Message<SocketPeer>>(&label(""), framed.clone());
         let _ = decoded_of_averaging::<SocketPeer>(&label(""), framed);
     }
 
@@ -351,7 +348,7 @@ fn the_overhead_of_a_frame_is_an_upper_bound_that_is_reached() {
     let header =
         Header { label: label(&"x".repeat(MAX_LABEL)), from: Epoch(u64::MAX), to: Epoch(u64::MAX) };
     let id = Id { origin: longest_peer(1), sequence: 0 };
-    let message = Message::Forward(Rumor { id, payload: Bytes::new() });
+    let message = Rumor { id, payload: Bytes::new() };
     let alone = Header { label: label(""), from: Epoch(0), to: Epoch(0) };
     let difference = encoded(&header, &message).len() - encoded(&alone, &message).len();
     assert_eq!(difference, MAX_OVERHEAD - 6);

@@ -42,6 +42,7 @@ impl Default for Limits {
 
 /// Why a directory cannot be opened.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum OpenError {
     /// The directory cannot be read.
     #[error("cannot read the directory {}", directory.display())]

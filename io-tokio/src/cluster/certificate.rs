@@ -7,8 +7,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::shared::Shared;
+use crate::log::WARNINGS;
 use crate::net::tcp::Security;
-use crate::net::tls::{CertificateStatus, TARGET};
+use crate::net::tls::CertificateStatus;
 
 /// How often the expiry is checked. A reload of the files is noticed at once.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -30,7 +31,7 @@ pub(super) fn watch(shared: &Arc<Shared>) {
             if let Some(warning) = &status.crl_warning
                 && status.crl_warning != logged
             {
-                tracing::warn!(target: TARGET, "{warning}");
+                tracing::warn!(target: WARNINGS, "{warning}");
             }
             logged = status.crl_warning;
             let _unchanged = timeout(INTERVAL, reloaded).await;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::shared::Shared;
 use super::waiters::BoxFuture;
 use super::{Cluster, Endpoint, Event, KeyList, NextKey, RotateOptions, Rotation, RotationError};
+use crate::log::WARNINGS;
 use crate::storage::keys::KeyFile;
 use crate::{Key, KeyId, KeyRing};
 
@@ -22,7 +23,7 @@ impl Cluster {
     /// The keys of this node, if it has any.
     #[must_use]
     pub fn key_ring(&self) -> Option<KeyRing> {
-        self.shared.lock().endpoint.key_ring().cloned().map(KeyRing::from)
+        self.shared.lock().endpoint.key_ring().cloned()
     }
 
     /// Replaces the keys of this node only, as a restart would. The key file is not written.
@@ -31,7 +32,7 @@ impl Cluster {
     /// # Errors
     /// If the node was started without a key.
     pub fn replace_keys(&self, keys: impl Into<KeyRing>) -> Result<bool, RotationError> {
-        let keys = keys.into().into();
+        let keys = keys.into();
         self.shared.update(|state, now| state.endpoint.replace_keys(now, &keys))
     }
 
@@ -197,7 +198,7 @@ impl KeyStore {
 
     /// Handles [`Event::StoreKeys`].
     pub(super) fn update(&self, endpoint: &Endpoint, change: Option<Change>) {
-        match (self, endpoint.key_ring().cloned().map(KeyRing::from)) {
+        match (self, endpoint.key_ring().cloned()) {
             (Self::File(file), Some(ring)) => file.update(change, ring),
             (Self::Application(latest), ring) => drop(latest.send_replace(ring)),
             _ => {}
@@ -216,7 +217,7 @@ async fn store_latest(
         match store(keys).await {
             Ok(()) => report(&node, ids),
             Err(error) => {
-                tracing::warn!("cannot store the keys: {error}; a restart would undo their change")
+                tracing::warn!(target: WARNINGS, "cannot store the keys: {error}; a restart would undo their change")
             }
         }
     }

@@ -207,7 +207,7 @@ impl ConfirmedSend {
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
             let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
             state.waiters.add_message(progress.number, reporter);
-            Ok(Sent::new(receiver, requirement.timeout, None).timed_by(&cluster.shared.runtime))
+            Ok(Sent::new(receiver, requirement.timeout, cluster.shared.runtime.clone()))
         };
         let mut last_error = SendError::Blocked;
         // An attempt fails with a transient error while the node is still joining. The loop gives

@@ -21,7 +21,7 @@ use super::queries::{self, Query};
 use super::shared::{Shared, State};
 use super::waiters::Returns;
 use crate::catalogue::{Catalogue, QueryResponder};
-use crate::log::{self, TARGET};
+use crate::log::{self, TARGET, WARNINGS};
 use crate::net::network::Socket;
 use crate::storage::data_dir::Store;
 use crate::system::lock;
@@ -244,7 +244,8 @@ impl Task {
         }
         for event in self.deferred.drain(..) {
             if let Event::Warning(warning) = event {
-                tracing::warn!(target: "rumormill_tokio::cluster::warning", "{warning}");
+                // The command mutes these lines by their name, since it prints the events itself.
+                tracing::warn!(name: "Event::Warning", target: WARNINGS, "{warning}");
             } else if let Event::KeysChanged { by, .. } = event {
                 let ring = shared.lock().endpoint.key_ring().cloned();
                 ring.inspect(|ring| log::keys_changed(by, ring));

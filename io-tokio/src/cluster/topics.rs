@@ -125,8 +125,8 @@ impl Subscription {
     }
 
     /// The members that have not acknowledged the subscription. Such a member may have failed, be
-    /// cut off, have just joined, or run an earlier release. Its publications do not reach this
-    /// subscription, and are not reported as missed.
+    /// cut off, or have just joined. Its publications do not reach this subscription, and are not
+    /// reported as missed.
     #[must_use]
     pub fn unaware(&self) -> Vec<Member> {
         self.shared.lock().endpoint.unaware_of(self.id)

@@ -7,10 +7,9 @@ use rumormill_core::driver::session::OVERHEAD;
 use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 use rumormill_core::{Epoch, SocketPeer};
 
-use crate::storage::keys::KeyFileError;
-
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum SpawnError {
     /// The maximum datagram size is out of range.
     #[error(
@@ -45,8 +44,8 @@ pub enum SpawnError {
         /// The bind address.
         address: SocketAddr,
     },
-    /// Any other error of the operating system, or a [`KeyFileError`] within `source`.
-    #[error("cannot {} {address}", failed_step(source))]
+    /// Any other error of the operating system.
+    #[error("cannot bind a socket to {address}")]
     Socket {
         /// The bind address.
         address: SocketAddr,
@@ -75,14 +74,6 @@ pub enum SpawnError {
         /// The identity of the socket.
         bound: SocketPeer,
     },
-}
-
-/// The step that has failed with [`SpawnError::Socket`].
-fn failed_step(source: &io::Error) -> &'static str {
-    match source.get_ref() {
-        Some(cause) if cause.is::<KeyFileError>() => "read the key file of the node on",
-        _ => "bind a socket to",
-    }
 }
 
 pub(crate) fn bind_error(address: SocketAddr, source: io::Error) -> SpawnError {

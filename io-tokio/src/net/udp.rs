@@ -17,6 +17,7 @@ use tokio::net::UdpSocket;
 
 use self::fragmentation::Fragmentation;
 use super::batch::Batch;
+use crate::log::WARNINGS;
 
 /// An upper bound on a datagram, and on a batch that one system call receives, in bytes.
 const LARGEST: usize = 1 << 16;
@@ -250,7 +251,7 @@ fn warn_of_fallback(error: &io::Error) {
     static WARNED: Once = Once::new();
     WARNED.call_once(|| {
         tracing::warn!(
-            target: "rumormill_tokio::udp",
+            target: WARNINGS,
             "cannot detect the system's UDP capabilities: {error}; the node sends datagrams one by one, and the system \
              chooses their source address, so bind to one address if this host has several"
         );
@@ -386,7 +387,7 @@ mod tests {
     #[tokio::test]
     async fn a_datagram_above_the_mtu_is_fragmented() -> io::Result<()> {
         let mut udp = Udp::bind(address("[::1]:0")).await?;
-        let datagram = vec![7; crate::MAX_DATAGRAM];
+        let datagram = vec![7; rumormill_core::driver::MAX_DATAGRAM];
         udp.send(udp.address(), &datagram, None)?;
         assert_eq!(received(&mut udp).await?.1, datagram);
         Ok(())

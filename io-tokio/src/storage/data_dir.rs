@@ -37,6 +37,7 @@ use self::disk::{Disk, Failure, Outcome};
 use self::file::Records;
 pub(crate) use self::inspection::inspect;
 use crate::cluster::shared::Shared;
+use crate::log::WARNINGS;
 use crate::net::memory::MemoryDirectory;
 use crate::net::network::Network;
 use crate::system::lock;
@@ -261,12 +262,12 @@ impl Writer {
             let result = self.store(shared, commit, is_last).await;
             match &result {
                 Err(error) if is_last => {
-                    tracing::warn!(target: TARGET, "cannot store the last changes of {contents}: {error}");
+                    tracing::warn!(target: WARNINGS, "cannot store the last changes of {contents}: {error}");
                 }
                 // Log the recovery at the same level as the failure, so that a filtered log shows
                 // both or neither.
                 Ok(()) if had_failed => {
-                    tracing::warn!(target: TARGET, "{contents} can be stored again")
+                    tracing::warn!(target: WARNINGS, "{contents} can be stored again")
                 }
                 // The endpoint warns of other failures.
                 _ => {}

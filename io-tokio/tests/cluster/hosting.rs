@@ -286,11 +286,8 @@ async fn calling_the_node_while_reading_is_no_deadlock() -> Result {
 
 #[tokio::test(start_paused = true)]
 async fn what_cannot_be_hosted_is_refused() -> Result {
-    fn has_released_traits<
-        T: Clone + Default + Send + Sync + Unpin + UnwindSafe + RefUnwindSafe,
-    >() {
-    }
-    has_released_traits::<EndpointBuilder>();
+    fn has_common_traits<T: Clone + Default + Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
+    has_common_traits::<EndpointBuilder>();
 
     let network = MemoryNetwork::new(6);
     let with = |node: ClusterBuilder, name: &str| node.protocol(name, 2, Puppet::default());

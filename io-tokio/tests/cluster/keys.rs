@@ -4,13 +4,13 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rumormill_core::protocols::key_rotation::Progress;
 use rumormill_core::{Epoch, SocketPeer};
 use rumormill_tokio::cluster::{
     Cluster, ClusterBuilder, Endpoint, Event, Member, MemoryNetwork, NextKey, RotateOptions,
     Rotation, RotationError,
 };
-use rumormill_tokio::rotation::Progress;
-use rumormill_tokio::{Key, KeyId, KeyRing};
+use rumormill_tokio::{Key, KeyId, KeyRing, read_key_file};
 use tokio::time::{sleep, timeout};
 
 use crate::support::{Result, config, message, node, secs, until};
@@ -70,7 +70,7 @@ async fn a_rotation_under_loss_reaches_a_key_file_and_a_slow_store() -> Result {
     let next = a.rotate_key().await?.key;
     assert_ne!(next, key(1).id());
     assert_eq!([&a, &b, &c].map(ids), [[next]; 3]);
-    assert_eq!([KeyRing::read(&file)?.ids(), stored.lock().unwrap().clone()], [[next]; 2]);
+    assert_eq!([read_key_file(&file)?.ids(), stored.lock().unwrap().clone()], [[next]; 2]);
 
     let mut events = c.events();
     b.broadcast("after").await?;
@@ -209,7 +209,7 @@ async fn a_wrong_key_is_named_while_other_seeds_are_down() -> Result {
 fn rotate_endpoints(both_store: bool) -> Result<std::result::Result<Rotation, RotationError>> {
     let addresses = ["192.0.2.1:7101".parse()?, "192.0.2.2:7101".parse()?];
     let start = |index: usize| {
-        let builder = Endpoint::builder().keys(KeyRing::new(key(1)).into()).seeds([addresses[0]]);
+        let builder = Endpoint::builder().keys(KeyRing::new(key(1))).seeds([addresses[0]]);
         builder.start(SocketPeer::new(addresses[index], Epoch(1)), &[index as u8; 32], secs(0))
     };
     let mut nodes = [start(0)?, start(1)?];

@@ -106,7 +106,36 @@ async fn members_announce_their_release_beside_their_tags() -> Result {
     until(|| a.member(b.id()).is_some_and(|it| it.tags().eq([("role", "web")]))).await;
     let member = a.member(b.id()).ok_or("it is listed")?;
     assert_eq!(member.release(), Some(env!("CARGO_PKG_VERSION")));
-    assert_eq!(member.capabilities().map(|all| all.len()), Some(16));
+    assert_eq!(member.capabilities().map(Iterator::count), Some(16));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_warns_once_of_members_with_an_outdated_release() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a] = cluster(&network).await?;
+    let mut events = a.events();
+    let mut others = Vec::new();
+    for release in ["0.1.7", "0.1.6", "0.1.5"] {
+        let other = node(&network).name(release).tag("rumormill", format!("{release}/ffff"));
+        others.push(other.seed(a.address()).join().await?);
+        sleep(secs(5)).await;
+    }
+    others[0].send("the end").await?;
+
+    let mut warnings = Vec::new();
+    find(&mut events, |event| {
+        if let Event::Warning(warning @ Warning::OutdatedRelease(_)) = &event {
+            warnings.push(warning.to_string());
+        }
+        matches!(event, Event::Message { .. }).then_some(())
+    })
+    .await;
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert!(
+        warning.contains("runs rumormill 0.1.6") && warning.contains("0.1.7 first"),
+        "{warning}"
+    );
     Ok(())
 }
 

@@ -200,14 +200,14 @@ async fn with_partial_seeds_the_majority_returns_a_minute_after_the_retention() 
     Ok(())
 }
 
-/// The recipe of 0.1.6, and the two that replace it.
+/// A recipe of single settings, and the two of `scheduler`.
 fn recipes() -> [Config; 3] {
-    let earlier = config(|it| {
+    let by_hand = config(|it| {
         it.expected_size = Some(3);
         it.replace_crashed = true;
         it.member_retention = Some(secs(120));
     });
-    [earlier, recipe(CompleteSeeds, 3), recipe(PartialSeeds, 3)]
+    [by_hand, recipe(CompleteSeeds, 3), recipe(PartialSeeds, 3)]
 }
 
 async fn assert_no_recipe_is_worse(refusals: impl AsyncFn(&mut Pods) -> Result<u64>) -> Result {

@@ -124,14 +124,20 @@ async fn members_and_ephemeral_keys_expire_although_the_other_nodes_keep_restart
 struct Pods {
     network: MemoryNetwork,
     replaces: bool,
+    /// How many bytes are appended to each name.
+    padding: usize,
     running: Vec<Cluster>,
     started: u32,
 }
 
 impl Pods {
     async fn new(count: usize, replaces: bool) -> Result<Self> {
+        Self::padded(count, replaces, 0).await
+    }
+
+    async fn padded(count: usize, replaces: bool, padding: usize) -> Result<Self> {
         let network = MemoryNetwork::new(1);
-        let mut pods = Self { network, replaces, running: Vec::new(), started: 0 };
+        let mut pods = Self { network, replaces, padding, running: Vec::new(), started: 0 };
         for _ in 0..count {
             pods.add().await?;
         }
@@ -144,7 +150,8 @@ impl Pods {
         self.started += 1;
         let config = config(|it| it.replace_crashed = self.replaces);
         let seed = self.running.first().map(Cluster::address);
-        node(&self.network).config(config).name(format!("pod-{}", self.started)).seeds(seed)
+        let name = format!("pod-{}{}", self.started, "x".repeat(self.padding));
+        node(&self.network).config(config).name(name).seeds(seed)
     }
 
     async fn add(&mut self) -> Result {
@@ -179,6 +186,17 @@ async fn a_join_replaces_a_crashed_member_before_or_after_its_failure_is_declare
         }
     }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_without_space_for_the_release_tag_are_replaced_too() -> Result {
+    let mut pods = Pods::padded(3, true, 170).await?;
+    assert!(pods.running[0].members().iter().all(|it| it.release().is_none()));
+    pods.crash().await;
+    until(|| pods.failed().len() == 1).await;
+    pods.add().await?;
+    until(|| pods.failed().is_empty()).await;
+    assert_available(&pods.running).await
 }
 
 #[tokio::test(start_paused = true)]

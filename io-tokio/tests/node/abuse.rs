@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_core::{Epoch, Neighborhood, Node, SocketPeer, Ticks};
-use rumormill_tokio::{Config, Counters, Handle};
+use rumormill_tokio::driver::{Config, Counters, Handle};
 use tokio::net::UdpSocket;
 
 use crate::parrot::{Parrot, Request, Word};

@@ -2,21 +2,23 @@
 
 use std::collections::VecDeque;
 use std::net::UdpSocket;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
+use rumormill_core::protocols::membership::Membership;
 use rumormill_core::wire::{Header, encode_frame};
-use rumormill_core::{
-    Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Protocol, SocketPeer,
-};
-use rumormill_tokio::{Config, Handle, KeyRing};
+use rumormill_core::{Effect, Effects, Epoch, Event, FromRng, Node, Protocol, SocketPeer};
+use rumormill_tokio::KeyRing;
+use rumormill_tokio::driver::{Config, Handle};
 use tokio::time::sleep;
 
-use crate::churn::{Machine, machine};
 use crate::parrot::Request;
-use crate::support::{LOOPBACK, Settings, config, label, parrot, ring, soon, start, with_key};
+use crate::support::{
+    LOOPBACK, Settings, config, label, member, parrot, ring, soon, start, with_key,
+};
 
+type Machine = Membership<SocketPeer>;
 type Message = <Machine as Protocol<SocketPeer>>::Message;
 type Timer = <Machine as Protocol<SocketPeer>>::Timer;
 
@@ -60,7 +62,7 @@ struct Invented {
 
 impl Invented {
     fn new(me: SocketPeer, contact: SocketPeer) -> Self {
-        let node = Node::new(Neighborhood::new(me, 1000), machine(Some(contact)));
+        let node = member(me, Some(contact));
         let random = FromRng(Xoshiro256PlusPlus::seed_from_u64(me.address().port().into()));
         Self { node, random, armed: Vec::new() }
     }
@@ -114,7 +116,7 @@ async fn forge_members(keys: Option<KeyRing>) -> (Vec<Victim>, Vec<usize>) {
     let mut group = Vec::<Handle<Machine>>::new();
     for seed in 0..5 {
         let contact = group.first().map(Handle::peer);
-        let machine = |me| Node::new(Neighborhood::new(me, 1000), machine(contact));
+        let machine = |me| member(me, contact);
         group.push(start(Settings(Config { seed, ..config() }, keys.clone()), machine).await);
     }
     for node in &group {
@@ -146,41 +148,27 @@ async fn forge_members(keys: Option<KeyRing>) -> (Vec<Victim>, Vec<usize>) {
 }
 
 #[tokio::test]
-async fn with_a_key_an_address_that_never_answers_gets_no_more_than_came_from_there() {
-    let (victims, neighbors) = forge_members(Some(ring(1))).await;
-    for victim in &victims {
-        let received: usize = victim.received().iter().sum();
-        assert!(received <= victim.sent, "{received} bytes for {}", victim.sent);
-    }
-    assert_eq!(neighbors, [4; 5], "no victim became a member");
-}
-
-#[tokio::test]
-async fn without_a_key_an_address_that_never_answers_gets_no_more_than_its_budget() {
-    let began = Instant::now();
-    let (victims, members) = forge_members(None).await;
-    let handshakes = members.len() * (began.elapsed().as_millis() as usize).div_ceil(1600);
-    for victim in &victims {
-        let received: usize = victim.received().iter().sum();
-        let budget = 64 * victim.sent + handshakes * (5 * 72 + 1200);
-        assert!(received <= budget, "{received} bytes for {}", victim.sent);
+async fn an_address_that_never_answers_gets_no_more_than_came_from_there() {
+    for keys in [Some(ring(1)), None] {
+        let (victims, neighbors) = forge_members(keys).await;
+        for victim in &victims {
+            let received: usize = victim.received().iter().sum();
+            assert!(received <= victim.sent, "{received} bytes for {}", victim.sent);
+        }
+        assert_eq!(neighbors, [4; 5], "no victim became a member");
     }
 }
 
 /// A member can name any address.
 #[tokio::test]
-async fn an_address_that_only_others_have_named_gets_hellos_and_without_a_key_the_allowance() {
-    let (hellos, allowance) = (vec![72; 5], [72, 72, 72, 72, 72, 1013].repeat(2));
-    for (settings, mut expected) in [(with_key(1), hellos), (config().into(), allowance)] {
+async fn an_address_that_only_others_have_named_gets_nothing_but_hellos() {
+    for settings in [with_key(1), config().into()] {
         let named = Victim::new();
         let node = parrot(settings, &[named.peer]).await;
         for _ in 0..10 {
             node.request(Request::Say(vec![0; 1000].into())).await.expect("it runs");
         }
-        soon(node.counters_once(|count| count.outgoing.attempted() == 10)).await;
-        let mut received = named.received();
-        received.sort_unstable();
-        expected.sort_unstable();
-        assert_eq!(received, expected);
+        soon(node.counters_once(|count| count.outgoing.unanswered == 10)).await;
+        assert_eq!(named.received(), [72; 5]);
     }
 }

@@ -1,6 +1,6 @@
 //! Queues are bounded, and dropped notices are counted.
 
-use rumormill_tokio::{Config, RequestError};
+use rumormill_tokio::driver::{Config, RequestError};
 
 use crate::parrot::{Notice, Request};
 use crate::support::{config, parrot, soon};

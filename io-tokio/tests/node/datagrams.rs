@@ -7,23 +7,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{Rng, RngExt, SeedableRng};
-use rumormill_core::protocols::periodic_gossip;
+use rumormill_core::driver::{Outgoing, Refusals};
+use rumormill_core::protocols::periodic_gossip::{Message, Request};
 use rumormill_core::rumor::{Id, Rumor};
-use rumormill_core::stacks::broadcast::{Broadcast, Message, Request};
 use rumormill_core::trace::{Replayed, Title, replay};
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, VERSION};
 use rumormill_core::{Effects, Epoch, Event, Neighborhood, Node, Script, SocketPeer, Ticks};
-use rumormill_tokio::{Handle, Outgoing, Refusals, spawn};
+use rumormill_tokio::driver::{Handle, spawn};
 
 use crate::support::{
-    EPOCH, LOOPBACK, acquainted, broadcast, config, frame, frame_with, label, lonely_broadcast,
+    EPOCH, Gossip, LOOPBACK, acquainted, config, frame, frame_with, gossip, label, lonely_gossip,
     recorded, soon,
 };
 
-type Stack = Broadcast<SocketPeer>;
-
 /// Sends all datagrams, few enough at a time for the buffer of the receiver's socket.
-async fn send_all(node: &Handle<Stack>, datagrams: &[Vec<u8>]) {
+async fn send_all(node: &Handle<Gossip>, datagrams: &[Vec<u8>]) {
     let socket = acquainted(node.peer()).await;
     let before = node.counters().incoming.datagrams;
     for (sent, datagram) in (1..).zip(datagrams) {
@@ -50,8 +48,8 @@ fn random_datagrams(number: usize) -> Vec<Vec<u8>> {
 
 #[tokio::test]
 async fn random_datagrams_change_nothing_but_counters() {
-    let mut node = spawn(recorded(config()), lonely_broadcast).await.expect("it starts");
-    let mut started = lonely_broadcast(node.peer());
+    let mut node = spawn(recorded(config()), lonely_gossip).await.expect("it starts");
+    let mut started = lonely_gossip(node.peer());
     started.handle(Event::Start, &mut Script::new(&[]), &mut Effects::new());
     let mut notices = node.notices().expect("the first to take them");
 
@@ -70,12 +68,12 @@ async fn random_datagrams_change_nothing_but_counters() {
 
     let trace = finished.trace.expect("it was recorded");
     let (_, entries) = Title::read(&trace).expect("a trace");
-    let replayed = replay::<SocketPeer, Stack>(entries).expect("it replays");
+    let replayed = replay::<SocketPeer, Gossip>(entries).expect("it replays");
     assert_eq!(replayed, Replayed { nodes: 1, steps: 1, draws: 0, effects: 1 });
 }
 
 fn empty_pull() -> Message<SocketPeer> {
-    Message::Repair(periodic_gossip::Message::Pull { have: vec![] })
+    Message::Pull { have: vec![] }
 }
 
 fn header() -> Header {
@@ -85,8 +83,8 @@ fn header() -> Header {
 #[tokio::test]
 async fn each_reason_has_its_counter() {
     let valid = frame_with(header(), &empty_pull());
-    // The frame ends with the layer, the kind and the length of the list.
-    let (last, end) = (valid.len() - 1, valid.len());
+    // The frame ends with the kind and the length of the list.
+    let last = valid.len() - 1;
     let with = |place: usize, byte: u8| {
         let mut datagram = valid.clone();
         datagram[place] = byte;
@@ -104,15 +102,14 @@ async fn each_reason_has_its_counter() {
         (valid[..last].to_vec(), "garbled"),
         (with(last, 64), "garbled"),
         (with(last, 65), "too_long"),
-        (with(end - 2, 4), "unknown_kind"),
-        (with(end - 3, 3), "unknown_kind"),
+        (with(last - 1, 4), "unknown_kind"),
         (followed, "trailing"),
         (frame_with(Header { from: Epoch::UNKNOWN, ..header() }, &empty_pull()), "no_sender"),
         (frame_with(Header { to: Epoch(6), ..header() }, &empty_pull()), "another_epoch"),
         ([&valid[..], &[0; DEFAULT_MAX_DATAGRAM]].concat(), "oversized"),
         (vec![b'r', b's', VERSION, 0], "encrypted"),
     ];
-    let node = spawn(config(), lonely_broadcast).await.expect("it starts");
+    let node = spawn(config(), lonely_gossip).await.expect("it starts");
     for (datagram, reason) in &datagrams {
         let before = node.counters().incoming;
         send_all(&node, std::slice::from_ref(datagram)).await;
@@ -163,11 +160,11 @@ async fn the_largest_datagram_is_accepted_and_one_byte_more_is_not() {
     let origin = SocketPeer::new(LOOPBACK, Epoch(1));
     let rumor = |sequence, length| {
         let payload = Bytes::from(vec![0; length]);
-        frame(&Message::Forward(Rumor { id: Id { origin, sequence }, payload }))
+        frame(&Message::Push { rumors: vec![Rumor { id: Id { origin, sequence }, payload }] })
     };
     let overhead = rumor(0, 1000).len() - 1000;
     let (largest, more) = (DEFAULT_MAX_DATAGRAM - overhead, DEFAULT_MAX_DATAGRAM - overhead + 1);
-    let node = spawn(config(), lonely_broadcast).await.expect("it starts");
+    let node = spawn(config(), lonely_gossip).await.expect("it starts");
     send_all(&node, &[rumor(0, largest), rumor(1, more)]).await;
     let incoming = node.counters().incoming;
     assert_eq!((incoming.accepted, incoming.refused.oversized), (1, 1));
@@ -176,7 +173,7 @@ async fn the_largest_datagram_is_accepted_and_one_byte_more_is_not() {
 /// The runtime has one thread, so the node does not run before this test waits for something.
 #[tokio::test]
 async fn datagrams_are_taken_in_batches_between_which_others_have_their_turn() {
-    let node = spawn(config(), lonely_broadcast).await.expect("it starts");
+    let node = spawn(config(), lonely_gossip).await.expect("it starts");
     let socket = UdpSocket::bind(LOOPBACK).expect("a free port");
     for _ in 0..128 {
         socket.send_to(b"nonsense", node.peer().address()).expect("the loopback takes it");
@@ -189,7 +186,7 @@ async fn datagrams_are_taken_in_batches_between_which_others_have_their_turn() {
 /// More than one thread, so that the flood goes on while the node deals with it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_holds_up_neither_requests_nor_timers_nor_shutdown() {
-    let machine = |me| Node::new(Neighborhood::of(me, []), broadcast(2, Ticks(1)));
+    let machine = |me| Node::new(Neighborhood::of(me, []), gossip(Ticks(1)));
     let node = spawn(config(), machine).await.expect("it starts");
     let address = node.peer().address();
     let over = Arc::new(AtomicBool::new(false));
@@ -206,7 +203,7 @@ async fn a_flood_holds_up_neither_requests_nor_timers_nor_shutdown() {
     };
     foreign(1000).await;
     for _ in 0..1000 {
-        soon(node.request(Request::broadcast("word".into()))).await.expect("it runs");
+        soon(node.request(Request::Publish("word".into()))).await.expect("it runs");
     }
     soon(node.counters_once(|count| count.work.requests == 1000)).await;
     soon(node.counters_once(|count| count.work.timers > 100)).await;

@@ -12,7 +12,7 @@ pub(crate) fn peer(host: usize) -> SocketPeer {
     SocketPeer::new(([127, 0, 0, 1], 7000 + host as u16).into(), EPOCH)
 }
 
-pub(crate) fn strict() -> DriverConfig {
+pub(crate) fn base_config() -> DriverConfig {
     let mut config = DriverConfig::default();
     config.label = label();
     config

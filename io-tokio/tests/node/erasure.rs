@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
-use rumormill_tokio::sealing::Sealing;
+use rumormill_core::driver::session::Sessions;
 
 use crate::driver_pair::peer;
 use crate::support::{label, ring};
@@ -41,9 +41,9 @@ fn leaves_entropy(act: fn()) -> bool {
 
 #[test]
 fn a_start_leaves_no_entropy_on_the_stack() {
-    assert!(!leaves_entropy(|| _ = Sealing::with_secret(&ring(1), label(), &ENTROPY)));
+    assert!(!leaves_entropy(|| _ = Sessions::new(Some(&ring(1)), label(), &ENTROPY)));
     assert!(!leaves_entropy(|| {
-        let builder = Endpoint::builder().keys(ring(1).into());
+        let builder = Endpoint::builder().keys(ring(1));
         builder.start(peer(0), &ENTROPY, Duration::ZERO).expect("valid settings");
     }));
     assert!(leaves_entropy(|| _ = black_box([ENTROPY; 8])));

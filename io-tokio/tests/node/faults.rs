@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use rumormill_core::wire::DEFAULT_MAX_DATAGRAM;
 use rumormill_core::{Bias, SocketPeer};
-use rumormill_tokio::{Config, Counters, Handle, Loss};
+use rumormill_tokio::driver::{Config, Counters, Handle, Loss};
 
 use crate::parrot::{Parrot, Request};
 use crate::support::{config, parrot, soon};

@@ -2,20 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use rumormill_core::protocols::periodic_gossip::Request;
 use rumormill_core::rumor::{Id, Notice};
-use rumormill_core::stacks::broadcast::{Broadcast, Request};
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Bias, Neighborhood, Node, SocketPeer, Ticks};
-use rumormill_tokio::{Bound, Config, Handle, Loss};
+use rumormill_tokio::driver::{Bound, Config, Handle, Loss};
 
-use crate::support::{broadcast, config, recorded, soon};
-
-type Stack = Broadcast<SocketPeer>;
+use crate::support::{Gossip, config, gossip, recorded, soon};
 
 const SIZE: u32 = 8;
 
 /// Each node knows only the addresses of the others.
-async fn group() -> Vec<Handle<Stack>> {
+async fn group() -> Vec<Handle<Gossip>> {
     let mut bound = Vec::new();
     for seed in 0..u64::from(SIZE) {
         let loss = Loss { probability: Bias::new(1, 10).expect("a probability"), seed };
@@ -27,7 +25,7 @@ async fn group() -> Vec<Handle<Stack>> {
     let start = |bound: Bound| {
         let me = bound.peer();
         let others = contacts.iter().copied().filter(|contact| contact.address() != me.address());
-        let node = Node::new(Neighborhood::of(me, others), broadcast(SIZE, Ticks(20)));
+        let node = Node::new(Neighborhood::of(me, others), gossip(Ticks(20)));
         bound.spawn(node).expect("it is its own identity")
     };
     bound.into_iter().map(start).collect()
@@ -39,7 +37,7 @@ async fn all_deliver_every_broadcast_once_despite_losses_and_all_traces_replay()
     let all_notices: Option<Vec<_>> = group.iter_mut().map(Handle::notices).collect();
     let all_notices = all_notices.expect("the first to take them");
     for node in &group {
-        node.request(Request::broadcast("hear, hear".into())).await.expect("it runs");
+        node.request(Request::Publish("hear, hear".into())).await.expect("it runs");
     }
     let sent = group.iter().map(|node| Id { origin: node.peer(), sequence: 0 });
     let sent: BTreeSet<_> = sent.collect();
@@ -70,7 +68,7 @@ async fn all_deliver_every_broadcast_once_despite_losses_and_all_traces_replay()
         let trace = finished.trace.expect("it was recorded");
         let (title, entries) = Title::read(&trace).expect("a trace");
         assert_eq!(title.machine, "test");
-        let replayed = replay::<SocketPeer, Stack>(entries).expect("it replays");
+        let replayed = replay::<SocketPeer, Gossip>(entries).expect("it replays");
         let work = finished.counters.work;
         let heard = finished.counters.incoming.accepted;
         assert_eq!(replayed.steps, 1 + heard + work.requests + work.timers);

@@ -1,19 +1,20 @@
-//! What the handshake reports when settings differ.
+//! What waits for the handshake, and what the handshake reports when settings differ.
 
 use proptest::prelude::*;
 use rumormill_core::driver::session::Parameters;
 use rumormill_core::driver::{DriverConfig, Mismatch};
 use rumormill_core::wire::Label;
 
-use crate::driver_pair::{Host, peer, strict};
-use crate::support::ring;
+use crate::driver_pair::{Host, base_config, peer};
+use crate::parrot::Word;
+use crate::support::{frame, ring};
 
 const USUAL: Option<Parameters> = Some(Parameters::new(1200, false));
 const LARGER: Option<Parameters> = Some(Parameters::new(1400, false));
 
 fn config(key: Option<u8>, parameters: Option<Parameters>) -> DriverConfig {
-    let mut config = strict();
-    (config.keys, config.parameters) = (key.map(|key| ring(key).into()), parameters);
+    let mut config = base_config();
+    (config.keys, config.parameters) = (key.map(ring), parameters);
     config
 }
 
@@ -27,6 +28,36 @@ fn dial(ours: &DriverConfig, theirs: &DriverConfig) -> (Host, Host) {
     let mut initiator = Host::new(0, ours);
     initiator.say(b"word");
     (initiator, Host::new(1, theirs))
+}
+
+#[test]
+fn no_frame_is_accepted_or_sent_without_a_handshake() {
+    for key in [None, Some(1)] {
+        let mut host = Host::new(0, &config(key, None));
+        host.receive(&frame(&Word("word".into())));
+        assert!(host.heard().is_empty());
+        assert!(host.sent().concat().len() <= 4);
+
+        host.say(b"word");
+        host.tick(40);
+        assert_eq!(Vec::from_iter(host.sent().iter().map(Vec::len)), [72; 5]);
+        assert_eq!(host.driver.counters().outgoing.unanswered, 1);
+    }
+}
+
+#[test]
+fn a_peer_gets_each_frame_once_however_late_it_responds() {
+    for delay in 0..16 {
+        let (mut a, mut b) = (Host::new(0, &base_config()), Host::new(1, &base_config()));
+        for word in 0..40 {
+            a.say(&[word]);
+            if word >= delay {
+                a.settle(&mut b);
+            }
+            a.tick(1);
+        }
+        assert_eq!(b.heard().concat(), Vec::from_iter(0..40));
+    }
 }
 
 #[test]

@@ -1,14 +1,15 @@
 //! Nodes with keys.
 
-use std::time::Duration;
+use std::net::UdpSocket;
 
 use rumormill_core::SocketPeer;
-use rumormill_tokio::sealing::{KeyRefused, OVERHEAD};
-use rumormill_tokio::{Bound, Config, Handle, KeyId, KeysError, MAX_DATAGRAM, Notices, SpawnError};
-use tokio::time::sleep;
+use rumormill_core::driver::MAX_DATAGRAM;
+use rumormill_core::driver::session::OVERHEAD;
+use rumormill_tokio::SpawnError;
+use rumormill_tokio::driver::{Bound, Config, Handle, Notices};
 
-use crate::parrot::{Notice, Parrot, Request};
-use crate::support::{Settings, config, parrot, ring, soon, with_key};
+use crate::parrot::{Notice, Parrot, Request, Word};
+use crate::support::{LOOPBACK, Settings, config, frame, parrot, ring, soon, with_key};
 
 /// The next word that the node receives.
 async fn heard(notices: &mut Notices<Parrot>) -> String {
@@ -32,7 +33,7 @@ async fn clusters_with_different_keys_ignore_each_other() {
     for node in [&outsider, &plain] {
         node.request(Request::Say("an intruder".into())).await.expect("it runs");
     }
-    let refused = |count: &rumormill_tokio::Counters| {
+    let refused = |count: &rumormill_tokio::driver::Counters| {
         (count.incoming.refused.unknown_key > 0) && (count.incoming.refused.not_encrypted > 0)
     };
     soon(here.counters_once(refused)).await;
@@ -47,39 +48,6 @@ async fn clusters_with_different_keys_ignore_each_other() {
     assert_eq!((outgoing.sent, outgoing.greetings, outgoing.attempted()), (1, 2, 1));
     let outgoing = outsider.shutdown().await.expect("it ends").counters.outgoing;
     assert_eq!((outgoing.sent, outgoing.unanswered, outgoing.attempted()), (0, 1, 1));
-}
-
-async fn has_sessions(node: &Handle<Parrot>, key: KeyId) -> bool {
-    let keys = node.keys().await.expect("it runs");
-    keys.iter().any(|state| state.id == key && state.sessions > 0)
-}
-
-#[tokio::test]
-async fn the_keys_of_running_nodes_are_replaced_while_messages_flow() {
-    let mut here = parrot(with_key(1), &[]).await;
-    let mut notices = here.notices().expect("the first call");
-    let there = caller(with_key(1), &here).await;
-    let (first, next) = (ring(1).keys()[0].id(), ring(2).keys()[0].id());
-    for step in 0..3 {
-        for node in [&here, &there] {
-            match step {
-                0 => node.install_key(ring(2).keys()[0].clone()).await,
-                1 => node.activate_key(next).await,
-                _ => node.retire_key(first).await,
-            }
-            .expect("the steps have this order");
-            there.request(Request::Say(format!("word {step}").into())).await.expect("it runs");
-            assert_eq!(heard(&mut notices).await, format!("word {step}"));
-        }
-        // Wait until the nodes have repeated their handshakes with the next key.
-        while step == 1 && (has_sessions(&here, first).await || has_sessions(&there, first).await) {
-            soon(sleep(Duration::from_millis(10))).await;
-        }
-    }
-    let keys = there.keys().await.expect("it runs");
-    assert_eq!((keys.len(), keys[0].id, keys[0].is_active, keys[0].sessions), (1, next, true, 1));
-    assert_eq!(there.retire_key(next).await, Err(KeyRefused::Active { id: next }.into()));
-    assert_eq!(parrot(config(), &[]).await.keys().await, Err(KeysError::None));
 }
 
 #[tokio::test]
@@ -108,5 +76,17 @@ async fn the_longest_frames_arrive_in_batches() {
     }
     for number in 0..20 {
         assert_eq!(heard(&mut notices).await.into_bytes(), word(number));
+    }
+}
+
+#[tokio::test]
+async fn a_frame_of_key_rotation_counts_only_within_a_session() {
+    let mut order = frame(&Word("an order".into()));
+    order[..2].copy_from_slice(b"rk");
+    let outsider = UdpSocket::bind(LOOPBACK).expect("a free port");
+    for node in [parrot(config(), &[]).await, parrot(with_key(1), &[]).await] {
+        outsider.send_to(&order, node.peer().address()).expect("the loopback takes it");
+        soon(node.counters_once(|count| count.incoming.refused.total() == 1)).await;
+        assert_eq!(node.counters().incoming.refused.foreign, 1);
     }
 }

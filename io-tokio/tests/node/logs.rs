@@ -6,8 +6,9 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::Once;
 use std::time::Duration;
 
+use rumormill_core::driver::Refusals;
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, VERSION};
-use rumormill_tokio::{Refusals, spawn};
+use rumormill_tokio::driver::spawn;
 use tokio::time::advance;
 use tracing::callsite::rebuild_interest_cache;
 use tracing::field::{Field, Visit};
@@ -16,7 +17,7 @@ use tracing::subscriber::set_global_default;
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::support::{
-    LOOPBACK, Settings, acquainted, config, lonely_broadcast, ring, soon, start, with_key,
+    LOOPBACK, Settings, acquainted, config, lonely_gossip, ring, soon, start, with_key,
 };
 
 thread_local! {
@@ -85,7 +86,7 @@ impl Visit for Text {
 #[tokio::test]
 async fn bad_datagrams_are_logged_at_the_debug_level_only() {
     Log::begin();
-    let node = spawn(config(), lonely_broadcast).await.expect("it starts");
+    let node = spawn(config(), lonely_gossip).await.expect("it starts");
     let socket = UdpSocket::bind(LOOPBACK).expect("a free port");
     for sent in 1..=100 {
         socket.send_to(b"nonsense", node.peer().address()).expect("the loopback takes it");
@@ -107,7 +108,7 @@ async fn causes_a_warning_once_a_minute(
     Log::begin();
     let settings = settings.into();
     let has_key = settings.1.is_some();
-    let node = start(settings, lonely_broadcast).await;
+    let node = start(settings, lonely_gossip).await;
     let socket = match has_key {
         true => UdpSocket::bind(LOOPBACK).expect("a free port"),
         false => acquainted(node.peer()).await,
@@ -205,7 +206,7 @@ async fn a_datagram_with_another_key_or_label_causes_a_warning_once_a_minute() {
 #[tokio::test(start_paused = true)]
 async fn each_mistake_of_each_sender_causes_a_warning_but_a_flood_causes_few() {
     Log::begin();
-    let node = start(config(), lonely_broadcast).await;
+    let node = start(config(), lonely_gossip).await;
     let send = async |datagram: &[u8]| {
         let before = node.counters().incoming.datagrams;
         let socket = UdpSocket::bind(LOOPBACK).expect("a free port");

@@ -1,4 +1,5 @@
-//! The low-level driver on loopback sockets, its encryption, and the file catalogue.
+//! The low-level driver on loopback sockets, its encryption, the file catalogue, and `Cluster` under
+//! floods and churn.
 //!
 //! These tests install a global logger and a counting allocator, so they have an executable of their own.
 
@@ -9,6 +10,7 @@ mod catalogue;
 mod churn;
 mod consumers;
 mod datagrams;
+mod delivery;
 mod driver_pair;
 mod erasure;
 mod faults;
@@ -22,15 +24,10 @@ mod mutations;
 mod noise;
 mod pace;
 mod parrot;
-mod plain_driver;
-mod reach;
 mod restart;
-mod rotation;
 mod sealing;
 mod shutdown;
 mod slow;
-mod standard;
 mod start;
 mod support;
 mod traces;
-mod unvalidated;

@@ -1,25 +1,32 @@
 //! Measures the cost of a confirmation on sockets, and compares it with the plan. The tables are in
 //! `docs/appendix/experiments.md`.
+//!
+//! The nodes run only the `Delivery` stack, with the settings that the plan chooses. A `Cluster`
+//! would choose its own settings, and add the traffic of its other protocols.
 
 use std::time::{Duration, Instant};
 
 use rumormill_core::analysis::delivery::{Group, Plan, plan};
 use rumormill_core::protocols::reach::{self, RecipientSet};
 use rumormill_core::protocols::streams;
-use rumormill_core::reach::{Outcome, Wanted};
-use rumormill_core::stacks::delivery::{Delivery, Notice};
+use rumormill_core::reach::{DeliveryRequirement, Outcome};
+use rumormill_core::stacks::delivery::{Delivery, Notice, Request};
 use rumormill_core::{Bias, Neighborhood, Node, SocketPeer, Ticks};
-use rumormill_tokio::{Bound, Config, Handle, Loss, Notices};
+use rumormill_tokio::driver::{Bound, Config, Handle, Loss, Notices};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 use crate::support::{LOOPBACK, label};
 
 type Machine = Delivery<SocketPeer>;
 
+/// The default tick of the driver.
+const TICK: Duration = Duration::from_millis(1);
+
 /// A cluster whose nodes know each other, and the delivery requirement of a message.
 struct Setting {
     group: Group,
-    requirement: Wanted,
+    requirement: DeliveryRequirement,
 }
 
 /// What was measured.
@@ -71,19 +78,23 @@ impl Setting {
         let alive = size - (f64::from(size) * crashed).round() as u32;
         sockets.truncate(alive as usize);
         let (deliver, mut delivered) = mpsc::unbounded_channel();
+        let (end, mut ended) = mpsc::unbounded_channel();
         let mut nodes: Vec<Handle<Machine>> = Vec::new();
         for socket in sockets {
             let view = Neighborhood::of(socket.peer(), peers.iter().copied());
             let node = socket.spawn(Node::new(view, self.machine(plan)));
             let mut node = node.expect("it starts");
             let notices = node.notices().expect("the first call returns them");
-            tokio::spawn(listen(notices, deliver.clone()));
+            tokio::spawn(listen(notices, deliver.clone(), end.clone()));
             nodes.push(node);
         }
         let sent = || nodes.iter().map(|node| node.counters().outgoing.attempted()).sum::<u64>();
+        let goal = self.requirement.in_ticks(TICK).expect("a valid requirement");
+        let message = Request::send(0, "void".into(), RecipientSet::Members, goal);
         let (before, begun) = (sent(), Instant::now());
-        let message = nodes[0].send("void".into(), RecipientSet::Members, self.requirement);
-        let outcome = message.await.expect("it can be proven").outcome().await;
+        nodes[0].request(message).await.expect("it runs");
+        let outcome = timeout(2 * self.requirement.within, ended.recv()).await;
+        let outcome = outcome.expect("the message is sent").expect("the sender runs");
         let (time, datagrams) = (begun.elapsed(), sent() - before);
         assert!(matches!(outcome, Outcome::Met(_)), "{outcome:?}");
         let needed = (f64::from(size) * self.requirement.share).ceil() as usize;
@@ -120,12 +131,18 @@ impl Setting {
     }
 }
 
-/// Reports when a node delivers a message.
-async fn listen(mut notices: Notices<Machine>, deliver: mpsc::UnboundedSender<Instant>) {
+/// Reports when a node delivers the message, and the outcome if the node has sent it.
+async fn listen(
+    mut notices: Notices<Machine>,
+    deliver: mpsc::UnboundedSender<Instant>,
+    end: mpsc::UnboundedSender<Outcome<SocketPeer>>,
+) {
     while let Some(notice) = notices.next().await {
-        if let Notice::Broadcast(streams::Notice::Delivered(_)) = notice {
-            // The measurement may be over.
-            let _unwanted = deliver.send(Instant::now());
+        // Sending fails once the measurement is over.
+        match notice {
+            Notice::Broadcast(streams::Notice::Delivered(_)) => _ = deliver.send(Instant::now()),
+            Notice::Reach(reach::Notice::Ended { outcome, .. }) => _ = end.send(outcome),
+            _ => {}
         }
     }
 }
@@ -138,14 +155,16 @@ async fn proofs_on_sockets_beside_their_plans() {
     let within = Duration::from_secs(120);
     let period = Duration::from_millis(200);
     let group = Group { size: 100, crashed: 0.0, loss: 0.0, latency: period / 100, period };
-    Setting { group, requirement: Wanted { share: 1.0, doubt: 0.0, within } }.row(20).await;
+    Setting { group, requirement: DeliveryRequirement { share: 1.0, doubt: 0.0, within } }
+        .row(20)
+        .await;
     for (size, period, runs) in [(30, 200, 20), (1000, 2000, 3)] {
         for (crashed, loss) in
             [(0.0, 0.0), (0.0, 0.05), (0.0, 0.2), (0.2, 0.0), (0.2, 0.05), (0.2, 0.2)]
         {
             let period = Duration::from_millis(period);
             let group = Group { size, crashed, loss, latency: period / 100, period };
-            let requirement = Wanted { share: 0.75, doubt: 0.001, within };
+            let requirement = DeliveryRequirement { share: 0.75, doubt: 0.001, within };
             Setting { group, requirement }.row(runs).await;
         }
     }

@@ -1,5 +1,5 @@
 //! Valid datagrams, truncated, bit-flipped and recombined. This file covers the low-level driver
-//! with the `Broadcast` stack, and `cluster` covers the complete node.
+//! with periodic gossip, and `cluster` covers the complete node.
 
 mod cluster;
 
@@ -11,16 +11,15 @@ use proptest::sample::Index;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use rumormill_core::driver::FrameFilter;
-use rumormill_core::protocols::periodic_gossip::{self, MAX_RUMORS, Verdict};
+use rumormill_core::protocols::periodic_gossip::{MAX_RUMORS, Message, Verdict};
 use rumormill_core::rumor::{Id, Notice, Rumor};
-use rumormill_core::stacks::broadcast::{Broadcast, Message};
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Header};
 use rumormill_core::{Epoch, SocketPeer};
 use rumormill_tokio::driver::spawn;
 
 use crate::support::{
-    EPOCH, LOOPBACK, MEMORY, acquainted, config, frame, frame_with, label, lonely_broadcast,
+    BUFFER, EPOCH, Gossip, LOOPBACK, acquainted, config, frame, frame_with, label, lonely_gossip,
     recorded, soon,
 };
 
@@ -49,15 +48,10 @@ fn messages() -> impl Strategy<Value = Heard> {
     let have = || prop::collection::vec(ids(), 0..8);
     let some = || prop::collection::vec(rumors(), 0..8);
     prop_oneof![
-        rumors().prop_map(Message::Forward),
-        have().prop_map(|have| Message::Repair(periodic_gossip::Message::Pull { have })),
-        some().prop_map(|rumors| Message::Repair(periodic_gossip::Message::Push { rumors })),
-        (have(), some()).prop_map(|(have, rumors)| {
-            Message::Repair(periodic_gossip::Message::Exchange { have, rumors })
-        }),
-        prop::collection::vec(verdicts(), 0..8).prop_map(|verdicts| {
-            Message::Repair(periodic_gossip::Message::Feedback { verdicts })
-        }),
+        have().prop_map(|have| Message::Pull { have }),
+        some().prop_map(|rumors| Message::Push { rumors }),
+        (have(), some()).prop_map(|(have, rumors)| Message::Exchange { have, rumors }),
+        prop::collection::vec(verdicts(), 0..8).prop_map(|verdicts| Message::Feedback { verdicts }),
     ]
 }
 
@@ -121,16 +115,12 @@ fn apply(mut frame: Vec<u8>, mutation: Mutation) -> Vec<u8> {
 /// capacity.
 fn is_bounded(message: &Heard, datagram: &Bytes) -> bool {
     match message {
-        Message::Size(never) => match *never {},
-        Message::Forward(rumor) => is_within(rumor, datagram),
-        Message::Repair(periodic_gossip::Message::Pull { have }) => have.capacity() <= MAX_RUMORS,
-        Message::Repair(periodic_gossip::Message::Push { rumors }) => are_bounded(rumors, datagram),
-        Message::Repair(periodic_gossip::Message::Exchange { have, rumors }) => {
+        Message::Pull { have } => have.capacity() <= MAX_RUMORS,
+        Message::Push { rumors } => are_bounded(rumors, datagram),
+        Message::Exchange { have, rumors } => {
             have.capacity() <= MAX_RUMORS && are_bounded(rumors, datagram)
         }
-        Message::Repair(periodic_gossip::Message::Feedback { verdicts }) => {
-            verdicts.capacity() <= MAX_RUMORS
-        }
+        Message::Feedback { verdicts } => verdicts.capacity() <= MAX_RUMORS,
     }
 }
 
@@ -194,11 +184,11 @@ fn sound(sequence: u64) -> Rumor<SocketPeer> {
 
 #[tokio::test]
 async fn a_node_survives_mutated_frames_within_its_bounds() {
-    let mut node = spawn(recorded(config()), lonely_broadcast).await.expect("it starts");
+    let mut node = spawn(recorded(config()), lonely_gossip).await.expect("it starts");
     let mut notices = node.notices().expect("the first to take them");
     let socket = acquainted(node.peer()).await;
-    let before = frame(&Message::Forward(sound(0)));
-    let after = frame(&Message::Forward(sound(1)));
+    let before = frame(&Message::Push { rumors: vec![sound(0)] });
+    let after = frame(&Message::Push { rumors: vec![sound(1)] });
     let attack = samples(3000);
     for (sent, datagram) in (1..).zip([before].into_iter().chain(attack).chain([after])) {
         socket.send_to(&datagram, node.peer().address()).expect("the loopback takes it");
@@ -215,8 +205,8 @@ async fn a_node_survives_mutated_frames_within_its_bounds() {
     assert!(incoming.refused.too_long > 10 && incoming.refused.trailing > 10, "{incoming:?}");
 
     let finished = node.shutdown().await.expect("it ends by itself");
-    assert!(finished.node.protocol.forward.origins() <= MEMORY.origins as usize);
+    assert!(finished.node.protocol.hot().count() <= BUFFER.into());
     let trace = finished.trace.expect("it was recorded");
     let (_, entries) = Title::read(&trace).expect("a trace");
-    replay::<SocketPeer, Broadcast<SocketPeer>>(entries).expect("it replays");
+    replay::<SocketPeer, Gossip>(entries).expect("it replays");
 }

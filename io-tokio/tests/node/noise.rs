@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rumormill_core::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
 use rumormill_core::driver::{DriverConfig, Mismatch};
 
-use crate::driver_pair::{Host, peer, strict};
+use crate::driver_pair::{Host, base_config, peer};
 use crate::support::ring;
 
 const SEALED: u8 = 0;
@@ -17,8 +17,8 @@ const WITH_NOISE: [u8; 5] = [1, 2, INITIATION, RESPONSE, SEALED];
 const WITHOUT_NOISE: [u8; 4] = [1, 2, 3, SEALED];
 
 fn config(setting: ForwardSecrecy) -> DriverConfig {
-    let mut config = strict();
-    (config.keys, config.forward_secrecy) = (Some(ring(1).into()), setting);
+    let mut config = base_config();
+    (config.keys, config.forward_secrecy) = (Some(ring(1)), setting);
     config
 }
 

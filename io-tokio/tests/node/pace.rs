@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_core::{Neighborhood, Node, Ticks};
-use rumormill_tokio::{Config, Handle, Notices, spawn};
+use rumormill_tokio::driver::{Config, Handle, Notices, spawn};
 use tokio::time::{Instant, advance};
 
 use crate::parrot::{Notice, Parrot, Request};

@@ -1,7 +1,10 @@
 //! To its neighbours, a restarted process is another peer at the same address.
 
+use std::time::Duration;
+
 use rumormill_core::{Change, Epoch, SocketPeer};
-use rumormill_tokio::{Config, Handle, Notices};
+use rumormill_tokio::driver::{Config, Handle, Notices};
+use tokio::time::sleep;
 
 use crate::parrot::{Notice, Parrot, Request};
 use crate::support::{config, parrot, soon};
@@ -39,8 +42,15 @@ async fn a_restarted_process_replaces_the_earlier_one_and_does_not_get_its_messa
     first.shutdown().await.expect("it ends by itself");
 
     let second = start(20).await;
-    say(&witness).await;
-    soon(second.counters_once(|count| count.incoming.refused.another_epoch == 1)).await;
+    // The first words are refused for lack of a session, until the witness repeats its handshake.
+    soon(async {
+        while second.counters().incoming.refused.another_epoch == 0 {
+            say(&witness).await;
+            sleep(Duration::from_millis(100)).await;
+        }
+    })
+    .await;
+    assert_eq!(second.counters().incoming.accepted, 0);
     say(&second).await;
     replaced(&mut notices, earlier, second.peer()).await;
     say(&witness).await;

@@ -1,6 +1,6 @@
 //! Shutting a node down.
 
-use rumormill_tokio::{Config, Handle};
+use rumormill_tokio::driver::{Config, Handle};
 
 use crate::parrot::{Notice, Parrot, Request};
 use crate::support::{config, parrot, soon};

@@ -5,7 +5,7 @@ use std::net::UdpSocket;
 use std::time::Duration;
 
 use rumormill_core::Ticks;
-use rumormill_tokio::{Config, Handle, Notices};
+use rumormill_tokio::driver::{Config, Handle, Notices};
 use tokio::time::{Instant, sleep};
 
 use crate::parrot::{Notice, Parrot, Request, Word};

@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 use rumormill_core::{Epoch, Neighborhood, Node, SocketPeer};
-use rumormill_tokio::{Bound, Config, MAX_DATAGRAM, MIN_DATAGRAM, SpawnError, epoch_now};
+use rumormill_tokio::driver::{Bound, Config};
+use rumormill_tokio::{SpawnError, epoch_now};
 use tokio::time::sleep;
 
-use crate::churn::machine;
 use crate::parrot::Parrot;
-use crate::support::{EPOCH, config, lonely_broadcast, parrot, ring, soon, start};
+use crate::support::{EPOCH, config, lonely_gossip, member, parrot, soon, start};
 
 fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
@@ -65,9 +66,7 @@ async fn a_node_on_all_addresses_is_reached_by_each_of_them() {
     let free = std::net::UdpSocket::bind("0.0.0.0:0").and_then(|socket| socket.local_addr());
     let bind = free.expect("a free port");
     let advertise = Some(([127, 0, 0, 1], bind.port()).into());
-    let node = |config, contact| {
-        start(config, move |me| Node::new(Neighborhood::new(me, 10), machine(contact)))
-    };
+    let node = |config, seed| start(config, move |me| member(me, seed));
     let first = node(Config { bind, advertise, ..config() }, None).await;
     let other = SocketPeer::contact(([127, 0, 0, 2], bind.port()).into());
     let second = node(config(), Some(other)).await;
@@ -106,41 +105,20 @@ fn an_epoch_by_the_clock_is_this_century_and_two_configurations_have_two_seeds()
     assert_ne!(Config::new(address("127.0.0.1:0")).seed, Config::new(address("127.0.0.1:0")).seed);
 }
 
-#[tokio::test]
-async fn a_node_with_a_key_file_has_its_keys_or_does_not_start() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let file = folder.path().join("group.key");
-    let start = async || {
-        let bound = Bound::bind(config()).await?.with_key_file(file.clone());
-        let machine = lonely_broadcast(bound.peer());
-        bound.spawn(machine)
-    };
-    let error = start().await.expect_err("the file is missing");
-    assert!(error.to_string().starts_with("cannot read the key file"), "{error}");
-    // Only its owner can read a temporary file.
-    tempfile::NamedTempFile::new_in(&folder).expect("a file").persist(&file).expect("a name");
-    start().await.expect_err("the file is empty");
-    std::fs::write(&file, "07".repeat(32)).expect("it is writable");
-    let keys = start().await.expect("it starts").key_ring().await.expect("it has keys");
-    assert_eq!(keys.ids(), ring(7).ids());
-}
-
 /// Linux has all of 127/8 on the loopback interface, and would send from 127.0.0.1.
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_node_on_a_wildcard_address_sends_from_the_address_that_it_advertises() {
-    use rumormill_core::SocketPeer;
-    use rumormill_tokio::sealing::Sealing;
-    use rumormill_tokio::spawn;
+    use rumormill_tokio::driver::spawn;
 
-    use crate::support::{LOOPBACK, label, soon};
+    use crate::support::{LOOPBACK, label, plain_sessions};
 
     for bind in ["0.0.0.0:0", "[::]:0"] {
         let (bind, advertise) = (bind.parse().expect("an address"), ([127, 0, 0, 2], 7).into());
         let config = Config { bind, advertise: Some(advertise), ..config() };
-        let node = spawn(config, lonely_broadcast).await.expect("it starts");
+        let node = spawn(config, lonely_gossip).await.expect("it starts");
         let to = (advertise.ip(), node.local_address().port()).into();
-        let hello = Sealing::without_key(label()).greet(SocketPeer::contact(to)).expect("a hello");
+        let hello = plain_sessions(label()).connect(SocketPeer::contact(to)).expect("a hello");
         let socket = tokio::net::UdpSocket::bind(LOOPBACK).await.expect("a free port");
         socket.send_to(&hello, to).await.expect("the loopback takes it");
         assert_eq!(soon(socket.recv_from(&mut [0; 200])).await.expect("a response").1, to);

@@ -4,20 +4,21 @@ use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode};
-use rumormill_core::protocols::renyi_erdos;
+use rumormill_core::driver::session::{Opened, Sessions};
+use rumormill_core::protocols::membership::{self, Membership, Profile};
+use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
 use rumormill_core::seen::Memory;
-use rumormill_core::stacks::broadcast::Broadcast;
 use rumormill_core::trace::Title;
 use rumormill_core::wire::{Header, Label, Wire, encode_frame};
 use rumormill_core::{Epoch, Neighborhood, Node, Protocol, SocketPeer, Ticks};
-use rumormill_tokio::sealing::{Opened, Sealing};
-use rumormill_tokio::{Bound, Config, Handle, KeyRing, Recording};
+use rumormill_tokio::driver::{Bound, Config, Handle, Recording};
+use rumormill_tokio::{Key, KeyRing};
 
 use crate::parrot::Parrot;
 
 pub(crate) const EPOCH: Epoch = Epoch(7);
-pub(crate) const MEMORY: Memory = Memory { origins: 100, forget_after: None };
+/// How many rumors a node of [`gossip`] spreads at a time.
+pub(crate) const BUFFER: u16 = 16;
 pub(crate) const LOOPBACK: SocketAddr =
     SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
@@ -68,24 +69,33 @@ pub(crate) async fn soon<F: Future>(future: F) -> F::Output {
     tokio::time::timeout(patience, future).await.expect("it happens at all")
 }
 
-/// The `Broadcast` stack with periods of this length.
-pub(crate) fn broadcast(group: u32, period: Ticks) -> Broadcast<SocketPeer> {
-    let forward = renyi_erdos::Settings { margin: 64, memory: MEMORY, period, max_payload: 400 };
-    let repair = periodic_gossip::Settings {
+pub(crate) type Gossip = PeriodicGossip<SocketPeer>;
+
+/// Push-pull gossip with periods of this length.
+pub(crate) fn gossip(period: Ticks) -> Gossip {
+    PeriodicGossip::new(periodic_gossip::Settings {
         mode: Mode::PushPull,
         fanout: 1,
         period,
         hot: Interest::ForEver,
-        buffer: 16,
+        buffer: BUFFER,
         max_message: 1000,
-        memory: MEMORY,
-    };
-    Broadcast::new(group, forward, repair)
+        memory: Memory { origins: 100, forget_after: None },
+    })
 }
 
-/// The `Broadcast` stack without neighbours, with periods that are too long to end.
-pub(crate) fn lonely_broadcast(me: SocketPeer) -> Node<SocketPeer, Broadcast<SocketPeer>> {
-    Node::new(Neighborhood::of(me, []), broadcast(2, Ticks(u32::MAX)))
+/// A node without neighbours, with periods that are too long to end.
+pub(crate) fn lonely_gossip(me: SocketPeer) -> Node<SocketPeer, Gossip> {
+    Node::new(Neighborhood::of(me, []), gossip(Ticks(u32::MAX)))
+}
+
+/// A member of a SWIM cluster, which joins through `seed`.
+pub(crate) fn member(
+    me: SocketPeer,
+    seed: Option<SocketPeer>,
+) -> Node<SocketPeer, Membership<SocketPeer>> {
+    let settings = membership::Settings { max_message: 1000, ..membership::Settings::one_host() };
+    Node::new(Neighborhood::new(me, 1000), Membership::new(settings, Profile::default(), seed))
 }
 
 pub(crate) async fn parrot(
@@ -96,22 +106,24 @@ pub(crate) async fn parrot(
     start(settings, parrot).await
 }
 
+/// The sessions of a new process without a key.
+pub(crate) fn plain_sessions(label: Label) -> Sessions {
+    Sessions::new(None, label, Key::generate().as_bytes()).expect("it needs no encryption")
+}
+
 /// A socket that has completed the handshake with a node without a key, so the node accepts its
 /// frames.
 pub(crate) async fn acquainted(node: SocketPeer) -> std::net::UdpSocket {
     let socket = tokio::net::UdpSocket::bind(LOOPBACK).await.expect("a free port");
-    let mut sealing = Sealing::without_key(label());
-    let mut greeting = sealing.greet(node).expect("the first one");
+    let mut sessions = plain_sessions(label());
+    let hello = sessions.connect(node).expect("the first one");
+    socket.send_to(&hello, node.address()).await.expect("the loopback takes it");
+
     let mut challenge = [0; 100];
-    for reply in [true, false] {
-        socket.send_to(&greeting, node.address()).await.expect("the loopback takes it");
-        if reply {
-            let (length, from) = soon(socket.recv_from(&mut challenge)).await.expect("it is open");
-            let opened = sealing.open(&mut challenge[..length], from);
-            let Ok(Opened::Greeting { reply: Some(answer) }) = opened else { panic!("{opened:?}") };
-            greeting = answer;
-        }
-    }
+    let (length, from) = soon(socket.recv_from(&mut challenge)).await.expect("it is open");
+    let opened = sessions.open(&mut challenge[..length], from);
+    let Ok(Opened::Handshake { reply: Some(answer) }) = opened else { panic!("{opened:?}") };
+    socket.send_to(&answer, node.address()).await.expect("the loopback takes it");
     socket.into_std().expect("it is open")
 }
 

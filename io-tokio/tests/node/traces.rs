@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use rumormill_core::trace::{Difference, ReplayError, Title, replay};
 use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, SocketPeer, Ticks};
-use rumormill_tokio::{Config, Recording, spawn};
+use rumormill_tokio::driver::{Config, Recording, spawn};
 use serde::{Deserialize, Serialize};
 
 use crate::parrot::{Parrot, Request};

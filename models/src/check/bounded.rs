@@ -13,10 +13,9 @@ use super::model::{
     FIRST_OWN, HostedProperty, HostedState, HostedWorld, NO_PANIC, has_panicked, misbehavior,
     trace_title,
 };
-use super::report::attach_growth;
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
-use crate::explore::PropertyKind::{AgainIfFair, Always, Sometimes};
+use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{Exploration, ExploreError, Limits, Property, Verdict, explore};
 use crate::linearizability::HistoryError;
 use crate::stateright::{Search, SharedModel, second_opinion};
@@ -106,7 +105,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             let world = unbounded.with_engine(unbounded.engine().dropping_above(in_flight));
             let earlier_drops = world.tally().crowded_out;
             let explored = self.graph(&world, limits).map_err(|error| match error {
-                CheckError::Explore(ExploreError::Incomplete { .. }) => undecided.unwrap_or(error),
+                CheckError::Incomplete(_) => undecided.unwrap_or(error),
                 _ => error,
             })?;
             let has_dropped = world.tally().crowded_out > earlier_drops;
@@ -191,7 +190,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         match catch_unwind(AssertUnwindSafe(|| explore(world, &properties, limits))) {
             Ok(explored) => {
                 let mut explored =
-                    explored.inspect_err(|it| attach_growth(*it, world.engine().growth()))?;
+                    explored.map_err(|it| CheckError::from(it).with_growth(world.engine()))?;
                 if first_refuted(&explored).is_none() {
                     self.judge_silence(world, &mut explored, 0..properties.len())?;
                 }
@@ -263,7 +262,7 @@ impl Bounded {
     pub(super) fn add_caveats(&mut self, explored: &Exploration) {
         self.silent_after_drops.extend(explored.silent_after_drops());
         let verdicts = explored.verdicts.iter().enumerate();
-        for (index, verdict) in verdicts.filter(|it| it.1.notion == AgainIfFair) {
+        for (index, verdict) in verdicts.filter(|it| it.1.notion.is_recurring()) {
             let timers = explored.postponed_timers(index).into_iter();
             self.postponed.extend(timers.map(|timer| (verdict.property, timer)));
         }

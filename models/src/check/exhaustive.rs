@@ -5,8 +5,8 @@
 use rumormill_core::Protocol;
 
 use super::early::Early;
+use super::incomplete::OpenKinds;
 use super::liveness::Survey;
-use super::report::OpenKinds;
 use super::summary::{Bounded, Covered, Explored, Prefixes};
 use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
@@ -115,7 +115,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             liveness: self.fair_names().next().is_some(),
         };
         let survey = survey.filter(|_| open.liveness);
-        let graphs = || self.explore_graphs(hosting, survey).inspect_err(|it| open.attach_to(it));
+        let graphs = || self.explore_graphs(hosting, survey).map_err(|it| it.with_open_kinds(open));
         let explored = match unbounded {
             Unbounded::Decided { states, has_messages, unwitnessed } => {
                 let bounded = (open.liveness || self.cross_check).then(graphs).transpose()?;

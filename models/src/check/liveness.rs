@@ -10,7 +10,6 @@ use super::model::{FIRST_OWN, HostedWorld, trace_title};
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
 use crate::ModelPeer;
-use crate::explore::PropertyKind::AgainIfFair;
 use crate::explore::{ExploreError, Graph, Limits, Report, explore_from, print_progress};
 use crate::world::hosted::{
     Convergence, Divergence, Ending, Hosting, Refutation, SafetyProperties, Undecided,
@@ -79,7 +78,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let mut postponed = Vec::new();
         for (index, property) in (FIRST_OWN..).zip(&self.properties).filter(|it| it.1.is_random) {
             let undecided = |why: &Undecided| match why {
-                Undecided::World(error) => ExploreError::World(*error).into(),
+                Undecided::World(error) => ExploreError::World(error.clone()).into(),
                 _ => CheckError::Undecided {
                     property: property.name,
                     reason: format!("the search gave up, because {why}"),
@@ -106,7 +105,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             survey.world.with_engine(survey.world.engine().dropping_above(bounded.in_flight));
         let all = self.graph_properties().into_iter().enumerate();
         let (indices, properties): (Vec<_>, Vec<_>) =
-            all.filter(|it| it.1.notion == AgainIfFair).unzip();
+            all.filter(|it| it.1.notion.is_recurring()).unzip();
         let limits = self.budget(bounded.states as usize);
         for _ in 0..=MAX_REFINEMENTS {
             let starts = Some(&survey.unvisited[..]);

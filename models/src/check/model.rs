@@ -16,7 +16,6 @@ use crate::explore::PropertyKind::{Always, Sometimes};
 use crate::explore::{ExploreError, MAX_PROPERTIES, Property, Report};
 use crate::linearizability::HistoryError;
 use crate::property::title;
-use crate::stateright::MAX_ASKED;
 use crate::world::hosted::{
     Call, Caller, Cast, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
     Violation,
@@ -65,9 +64,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         within("`restarts`", restarts, 0..=MAX_RESTARTS)?;
         within("the number of requests", self.requests.len(), 0..=32)?;
         within("the number of calls", self.calls.operations.len(), 0..=MAX_CALLS)?;
-        let most = if self.cross_check { MAX_ASKED } else { MAX_PROPERTIES };
         let properties = self.properties.len() + 2 * self.bounds.len();
-        within("the number of properties", properties, 0..=most - BUILT_IN)?;
+        within("the number of properties", properties, 0..=MAX_PROPERTIES - BUILT_IN)?;
         let calls = self.calls.operations.keys().map(|index| 1_u32 << index).sum();
         Ok(Hosting { calls, recovers: self.start.recovers(), ..self.hosting })
     }
@@ -185,7 +183,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             _ => (name, world.look(last, misbehavior)),
         };
         let listing = world.engine().listing_through(&states, None, Evidence::Counterexample)?;
-        let report = Report::of_violation(title(property, Always, false), listing);
+        let report = Report::of_violation(title(property, Always), listing);
         let rendered = world.engine().render(&states, None, &trace_title(property))?;
         Ok(Counterexample {
             misbehavior,

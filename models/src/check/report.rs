@@ -1,15 +1,14 @@
 //! Why a check did not pass: its counterexamples and errors.
 
-use std::cell::{Cell, RefCell};
 use std::fmt;
 
+use super::Incomplete;
 use crate::diagram::draw_svg;
 use crate::explore::{ExploreError, Report};
 use crate::linearizability::HistoryError;
-use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted::Failure;
-use crate::world::{ExecutionError, Growth, RenderedExecution};
+use crate::world::{ExecutionError, RenderedExecution};
 
 /// A run of the model that fails. Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -118,8 +117,11 @@ pub enum CheckError {
         "stateright finds other states or verdicts: a predicate has hidden state, or a checker has a bug"
     )]
     Disagreement,
-    /// A limit was reached, or a handler is not deterministic.
-    #[error("{}", with_advice(*.0))]
+    /// A limit was reached before the search had a verdict.
+    #[error(transparent)]
+    Incomplete(Incomplete),
+    /// The model cannot be explored, for example because a handler is not deterministic.
+    #[error(transparent)]
     Explore(ExploreError),
     /// A counterexample did not recur when its steps were repeated.
     #[error(transparent)]
@@ -292,83 +294,21 @@ pub enum CheckError {
     },
 }
 
-/// The kinds of the stated properties that a search was to decide.
-#[derive(Clone, Copy)]
-pub(super) struct OpenKinds {
-    pub(super) invariants: bool,
-    /// Invariants or `sometimes` properties.
-    pub(super) safety: bool,
-    pub(super) liveness: bool,
-}
-
-thread_local! {
-    /// The error of this thread's latest failed search, and what that search has left open. Adding
-    /// a field to [`CheckError::Explore`] would be a breaking change.
-    static LEFT_OPEN: Cell<Option<(ExploreError, OpenKinds)>> = const { Cell::new(None) };
-    /// The same for the field that was still growing when the search reached its limit.
-    static GROWING: RefCell<Option<(ExploreError, Growth)>> = const { RefCell::new(None) };
-}
-
-/// Makes the text of a search's error name the growing field.
-pub(super) fn attach_growth(error: ExploreError, growth: Option<Growth>) {
-    GROWING.set(growth.map(|it| (error, it)));
-}
-
-impl OpenKinds {
-    /// Selects all advice, for an error that comes from another thread or from an earlier search.
-    const ALL: Self = Self { invariants: true, safety: true, liveness: true };
-
-    /// Makes the error's advice fit these kinds of properties.
-    pub(super) fn attach_to(self, error: &CheckError) {
-        if let CheckError::Explore(error) = error {
-            LEFT_OPEN.set(Some((*error, self)));
-        }
-    }
-}
-
-/// Formats an exploration error. If a limit was reached, adds the depth that was covered, and
-/// advice on how to make the check smaller.
-fn with_advice(error: ExploreError) -> String {
-    let ExploreError::Incomplete { states, limit, .. } = error else { return error.to_string() };
-    let open = LEFT_OPEN.get().filter(|it| it.0 == error).map_or(OpenKinds::ALL, |it| it.1);
-    let mut text =
-        format!("incomplete: {states} states were found when the limit of {limit} was hit");
-    if let Some(depth) = error.depth().filter(|_| open.invariants) {
-        let steps = count(depth, "step");
-        text += &format!(
-            "\n  no invariant fails in runs of up to {steps}, within the bound `in_flight`"
-        );
-    }
-    if let Some((_, growth)) = GROWING.with_borrow(Clone::clone).filter(|it| it.0 == error) {
-        text += &format!(
-            "\n  note: {growth}\n  \
-             help: if only faults make `{0}` grow, give it a `bound`\n  \
-             help: if `{0}` grows by design, as a heartbeat does, use `stress` and `simulate`",
-            growth.field
-        );
-    }
-    text += "\n  help: use fewer nodes, requests or restarts, or raise `limits`";
-    if open.safety {
-        text += "\n  help: for safety, limit a counter that only grows with `bound`, \
-                 or take random walks with `sample`";
-    }
-    if open.liveness {
-        text +=
-            "\n  help: for liveness, try `in_flight(1)`, `eventually_always_if_random` or `stress`";
-    }
-    text
-}
-
 impl From<ExploreError> for CheckError {
     fn from(error: ExploreError) -> Self {
-        Self::Explore(error)
+        match error {
+            ExploreError::Incomplete { states, depth, limit, .. } => {
+                Self::Incomplete(Incomplete::new(states, depth, limit))
+            }
+            error => Self::Explore(error),
+        }
     }
 }
 
 impl CheckError {
     /// Whether a search was too large to reach a verdict.
     pub(super) fn is_at_limit(&self) -> bool {
-        matches!(self, Self::Undecided { .. } | Self::Explore(ExploreError::Incomplete { .. }))
+        matches!(self, Self::Undecided { .. } | Self::Incomplete(_))
     }
 
     /// The name of the property that fails; `None` for another cause, such as a panic or a limit.

@@ -10,9 +10,9 @@
 use rumormill_core::Protocol;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
+use super::incomplete::OpenKinds;
 use super::liveness::Survey;
 use super::model::{HostedWorld, trace_title};
-use super::report::OpenKinds;
 use super::summary::{Bounded, Covered, Explored};
 use super::{CheckError, ClusterCheck, Counterexample, Summary};
 use crate::ModelPeer;
@@ -37,7 +37,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let safe =
             safety.safety_names().next().map(|_| safety.explore_model(hosting)).transpose()?;
         let open = OpenKinds { invariants: false, safety: false, liveness: true };
-        let mut bounded = liveness.settle(hosting).inspect_err(|it| open.attach_to(it))?;
+        let mut bounded = liveness.settle(hosting).map_err(|it| it.with_open_kinds(open))?;
         let explored = match safe.map(|it| it.covered) {
             Some(Covered::States(Explored::Unbounded { states, has_messages, .. })) => {
                 Explored::Unbounded { states, has_messages, bounded: Some(bounded) }

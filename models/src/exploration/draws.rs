@@ -42,6 +42,7 @@ pub const MAX_BRANCHES: usize = 100_000;
 
 /// Why the draws of a handler cannot be enumerated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum DrawError {
     /// The handler is not deterministic: it behaved differently after the same draws.
     #[error(

@@ -19,10 +19,6 @@ use crate::world::{
     WorldError,
 };
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::ErasedModel as Posed;
-
 /// A world and its properties, with the protocol type erased.
 #[derive(Clone)]
 pub struct ErasedModel {
@@ -114,9 +110,7 @@ impl ErasedModel {
     ) -> Result<Exploration, ExploreError> {
         let marks = |state: &[u8]| self.engine.marks(state, &self.tests);
         let (engine, properties) = (&self.engine, &self.properties[..]);
-        let holds = &|state: &[u8], index| self.engine.passes(state, &self.tests, index);
-        let query =
-            Query { engine, properties, marks: &marks, holds, starts: None, may_end_early: false };
+        let query = Query { engine, properties, marks: &marks, starts: None, may_end_early: false };
         search(&query, limits, watch)
     }
 

@@ -33,16 +33,12 @@ pub use crate::property::{Property, PropertyKind};
 pub use limits::{ExploreError, Limit, Limits, Progress, WATCH_EVERY};
 pub use report::Report;
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::PropertyKind as Notion;
-
 use crate::graph::{Builder, Entry, StateStore};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
 use crate::world::{
-    Application, Engine, Execution, ExecutionError, Growth, IdleTimers, RenderedExecution, Story,
-    Successors, World, WorldError,
+    Application, Engine, Execution, ExecutionError, Growth, RenderedExecution, Successors, World,
+    WorldError,
 };
 use crate::{ModelPeer, Weight};
 use fairness::Fairness;
@@ -87,8 +83,6 @@ pub struct Exploration {
     /// with [`Limits::first_refutation`], or if a limit is hit after an
     /// [invariant](PropertyKind::Always) was violated.
     pub verdicts: Vec<Verdict>,
-    /// The indices in `verdicts` of the "eventually always" properties.
-    lasting: Vec<usize>,
     /// The sending choices of the "eventually silent" properties, by their indices in `verdicts`.
     sending: BTreeMap<usize, Sending>,
     /// The world that was explored. `AssertUnwindSafe` is justified because the world is only read,
@@ -110,13 +104,7 @@ impl Exploration {
             return None;
         }
         let name = self.verdicts.get(property)?.property;
-        liveness::check_property(
-            Fairness::of(&self.graph, &self.engine),
-            property,
-            name,
-            notion,
-            false,
-        )
+        liveness::check_property(Fairness::of(&self.graph, &self.engine), property, name, notion)
     }
 
     /// The counterexample or witness of a verdict; `None` if no single run can show it. To print it,
@@ -131,20 +119,7 @@ impl Exploration {
         verdict: &Verdict,
     ) -> Result<Option<Execution<X>>, ExecutionError> {
         let Some(run) = &verdict.evidence else { return Ok(None) };
-        Execution::through(world, &self.classes(run), run.back_to, IdleTimers::All).map(Some)
-    }
-
-    /// Like [`execution`](Self::execution), but keeps the output format of older releases.
-    #[doc(hidden)]
-    pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
-        &self,
-        world: &World<X, A>,
-        verdict: &Verdict,
-    ) -> Result<Option<Story<X>>, ExecutionError> {
-        let Some(run) = &verdict.evidence else { return Ok(None) };
-        let execution =
-            Execution::through(world, &self.classes(run), run.back_to, IdleTimers::First)?;
-        Ok(Some(Story::new(execution)))
+        Execution::through(world, &self.classes(run), run.back_to).map(Some)
     }
 
     /// Like [`execution`](Self::execution), for a type-erased world.
@@ -231,9 +206,7 @@ pub(crate) fn explore_from<X: Protocol<ModelPeer>, A: Application<X>>(
     let marks =
         |state: &[u8]| world.judge(state, properties.iter().map(|property| &property.holds));
     let (engine, infos) = (world.engine(), &PropertyInfo::by(properties)[..]);
-    let holds = &|state: &[u8], index: usize| world.look(state, &properties[index].holds);
-    let query =
-        Query { engine, properties: infos, marks: &marks, holds, starts, may_end_early: true };
+    let query = Query { engine, properties: infos, marks: &marks, starts, may_end_early: true };
     search(&query, limits, watch)
 }
 
@@ -243,8 +216,6 @@ pub(crate) struct Query<'a> {
     pub(crate) properties: &'a [PropertyInfo],
     /// Evaluates the predicates in an encoded state: one bit for each.
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
-    /// Evaluates only the predicate with the given index in an encoded state.
-    pub(crate) holds: &'a dyn Fn(&[u8], usize) -> bool,
     /// The encoded states at which the search begins, instead of the world's initial states.
     pub(crate) starts: Option<&'a [Vec<u8>]>,
     /// Decides what happens if a limit is hit after an invariant was found violated. If true, the
@@ -256,14 +227,7 @@ impl Query<'_> {
     fn verdict(&self, graph: &Graph, index: usize) -> Result<Verdict, ExploreError> {
         let PropertyInfo { name, notion } = self.properties[index];
         let fairness = Fairness::of(graph, self.engine);
-        liveness::check_property(fairness, index, name, notion, self.must_last(graph, index))
-            .ok_or(ExploreError::Undecided(name))
-    }
-
-    /// Whether the property with this index is an "eventually always" property.
-    fn must_last(&self, graph: &Graph, index: usize) -> bool {
-        self.properties[index].notion == PropertyKind::AgainIfFair
-            && self.engine.must_last(|| (self.holds)(graph.state(0), index))
+        liveness::check_property(fairness, index, name, notion).ok_or(ExploreError::Undecided(name))
     }
 }
 
@@ -452,9 +416,8 @@ impl<'a> Search<'a> {
         watch: &mut dyn FnMut(Progress),
     ) -> Result<(), ExploreError> {
         let (states, frontier) = (self.states.len(), self.states.len() - self.current);
-        let hit = |limit| {
-            Err(ExploreError::Incomplete { states, frontier, limit }.with_depth(self.depth))
-        };
+        let hit =
+            |limit| Err(ExploreError::Incomplete { states, frontier, depth: self.depth, limit });
         if states as usize > limits.states {
             return hit(Limit::States(limits.states));
         }
@@ -473,7 +436,7 @@ impl<'a> Search<'a> {
         let graph = self.graph.finish(self.states);
         let verdicts = vec![self.query.verdict(&graph, index)?];
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration { graph, verdicts, lasting: Vec::new(), sending: BTreeMap::new(), engine })
+        Ok(Exploration { graph, verdicts, sending: BTreeMap::new(), engine })
     }
 
     fn finish(self) -> Result<Exploration, ExploreError> {
@@ -484,15 +447,7 @@ impl<'a> Search<'a> {
         let verdicts =
             (0..self.query.properties.len()).map(|index| self.query.verdict(&graph, index));
         let verdicts = verdicts.collect::<Result<_, _>>()?;
-        let lasting =
-            (0..self.query.properties.len()).filter(|&it| self.query.must_last(&graph, it));
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration {
-            lasting: lasting.collect(),
-            sending: BTreeMap::new(),
-            graph,
-            verdicts,
-            engine,
-        })
+        Ok(Exploration { sending: BTreeMap::new(), graph, verdicts, engine })
     }
 }

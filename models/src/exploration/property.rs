@@ -15,7 +15,8 @@ use crate::world::{Application, Predicate, Snapshot};
 
 /// The kind of a property: how a state predicate `p` must hold.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[doc(alias("Notion", "invariant", "safety", "liveness"))]
+#[doc(alias("invariant", "safety", "liveness"))]
+#[non_exhaustive]
 pub enum PropertyKind {
     /// An invariant: `p` holds in every reachable state (AG p).
     Always,
@@ -42,6 +43,12 @@ pub enum PropertyKind {
     /// If the world stops as soon as `p` holds, `p` never becomes false again. This kind then
     /// equals [`AlmostSurelyIfFair`](Self::AlmostSurelyIfFair).
     AgainIfFair,
+    /// Convergence: `p` becomes true and stays true, with probability 1 under every strongly fair
+    /// scheduler.
+    ///
+    /// This is stronger than [`AgainIfFair`](Self::AgainIfFair), which also accepts a predicate that
+    /// alternates between true and false for ever. [Random runs](crate::random) check only `AgainIfFair`.
+    EventuallyAlways,
     /// `p` is reached with at least this probability, whatever the scheduler and the adversary choose.
     AtLeast(Bias),
 }
@@ -61,7 +68,12 @@ impl PropertyKind {
     /// checked under symmetry reduction.
     #[must_use]
     pub fn names_machines(self) -> bool {
-        matches!(self, Self::AlmostSurelyIfFair | Self::AgainIfFair)
+        self == Self::AlmostSurelyIfFair || self.is_recurring()
+    }
+
+    /// Whether this kind assumes fairness, and requires the predicate to hold again after each lapse.
+    pub(crate) fn is_recurring(self) -> bool {
+        matches!(self, Self::AgainIfFair | Self::EventuallyAlways)
     }
 
     /// Whether this kind is an invariant or a reachability property, which a single state can
@@ -86,13 +98,14 @@ impl fmt::Display for PropertyKind {
             Self::AlmostSurely => "almost surely",
             Self::AlmostSurelyIfFair => "almost surely under strong fairness",
             Self::AgainIfFair => "from everywhere almost surely under strong fairness",
+            Self::EventuallyAlways => "eventually always",
         })
     }
 }
 
 /// The kind and the name of a property, as reports print them.
-pub(crate) fn title(name: &str, kind: PropertyKind, must_last: bool) -> String {
-    if must_last { format!("eventually always: {name}") } else { format!("{kind}: {name}") }
+pub(crate) fn title(name: &str, kind: PropertyKind) -> String {
+    format!("{kind}: {name}")
 }
 
 /// A named property of a world.

@@ -15,7 +15,7 @@
 //! | `Always` | is false in a state of a run |
 //! | `Sometimes` | is true in no state of any run |
 //! | `Surely`, `AlmostSurely`, `AlmostSurelyIfFair` | is true in no state of a run |
-//! | `PossibleFromEverywhere`, `AgainIfFair` | is true in no state after a run's last fault and request |
+//! | `PossibleFromEverywhere`, `AgainIfFair`, `EventuallyAlways` | is true in no state after a run's last fault and request |
 //!
 //! A liveness property must hold within [`settle_within`](RandomCheck::settle_within) steps. So a
 //! correct but slow protocol can fail, too. A check that passes proves nothing about other runs.

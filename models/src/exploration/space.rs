@@ -13,10 +13,6 @@ use crate::world::{
 
 pub use crate::property::PropertyInfo;
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::PropertyInfo as Claimed;
-
 /// The methods of a [`World`] that do not depend on its protocol type. Each behaves like the
 /// `World` method of the same name.
 pub trait Space: Send + Sync {

@@ -42,10 +42,6 @@ pub(crate) use errors::Errors;
 pub use liveness::{SurelyModel, SurelyState, SurelyStep};
 pub use state::{Encoded, Step};
 
-// The former names of renamed types, kept for compatibility.
-#[doc(hidden)]
-pub use self::{CrossCheck as Opinion, ErasedModel as Asked, SharedModel as Judged};
-
 /// Items that only the suites need. They may change in any release.
 #[doc(hidden)]
 pub mod unstable {
@@ -74,10 +70,6 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> SharedModel<X, A> {
     }
 }
 
-/// The maximum number of properties that a [`CrossCheck`] covers.
-pub const MAX_ASKED: usize = 16;
-const _: () = assert!(MAX_ASKED <= MAX_PROPERTIES);
-
 /// Stateright's search strategy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Search {
@@ -97,9 +89,7 @@ pub struct CrossCheck {
 }
 
 impl CrossCheck {
-    /// Whether stateright found this number of states and the same safety verdicts. Stateright
-    /// checks only the first [`MAX_ASKED`] properties. If a later one is a safety property, this
-    /// returns false.
+    /// Whether stateright found this number of states and the same safety verdicts.
     #[must_use]
     pub fn agrees(&self, states: usize, verdicts: &[Verdict]) -> bool {
         let same = |(name, holds): &(&'static str, bool)| {
@@ -181,7 +171,7 @@ fn results(properties: &[PropertyInfo], checker: &impl Checker<ErasedModel>) -> 
             _ => None,
         }
     };
-    let mut verdicts = Vec::from_iter(properties.iter().take(MAX_ASKED).filter_map(verdict));
+    let mut verdicts = Vec::from_iter(properties.iter().take(MAX_PROPERTIES).filter_map(verdict));
     if !is_complete {
         verdicts.push((COMPLETE, false));
     }

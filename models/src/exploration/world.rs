@@ -46,7 +46,7 @@ pub(crate) use engine::Tests;
 pub use error::WorldError;
 #[cfg(feature = "stress")]
 pub(crate) use evidence::difference::changed_fields;
-pub use evidence::execution::{Execution, tell};
+pub use evidence::execution::Execution;
 pub use evidence::execution_step::{Envelope, ExecutionStep};
 pub(crate) use evidence::growth::Growth;
 pub(crate) use evidence::listing::{Evidence, Listing, Views};
@@ -68,14 +68,6 @@ pub use transitions::sample::RunCost;
 pub use transitions::state::MAX_BUDGET;
 pub use transitions::successors::{Choice, Successors};
 pub(crate) use transitions::walk::{Source, Walk};
-
-// The former names of renamed types, kept for compatibility.
-#[doc(hidden)]
-pub use self::{
-    Cost as Price, Envelope as Letter, ExecutionError as Untold, ExecutionStep as Scene,
-    FairnessConstraint as Claim, MessageHandle as Parcel, RenderedExecution as Told,
-    RunCost as Paid, evidence::story::Story,
-};
 
 use engine::Test;
 use evidence::explain::InternedStep;
@@ -388,13 +380,6 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         let message = |number| self.typed.messages.value(number);
         let flights = self.state.flights.iter().chain(&self.state.torn);
         flights.map(move |flight| (flight.to, flight.sender(), message(flight.message)))
-    }
-
-    /// Marks the predicate that is being evaluated as "eventually always". This side channel exists
-    /// because [`Property`] and [`PropertyKind`] are exhaustive public types, and cannot be
-    /// extended.
-    pub(crate) fn ask_to_last(&self) {
-        self.typed.asked_to_last.set(true);
     }
 
     /// The requests of the setting that have been made.

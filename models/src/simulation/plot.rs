@@ -9,10 +9,6 @@ mod draw;
 use crate::experiments::Tally;
 pub use axis::Scale;
 
-// The former name, kept for compatibility.
-#[doc(hidden)]
-pub use self::DataPoint as Spot;
-
 /// The maximum number of series in a plot.
 pub const MOST_SERIES: usize = 6;
 

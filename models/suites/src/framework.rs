@@ -1,12 +1,12 @@
 //! The code that all model-checking suites share: building and checking a model, reporting the
 //! results, and common properties.
 
+pub(crate) mod assumptions;
 pub(crate) mod case;
 pub(crate) mod credit;
 pub(crate) mod exact;
 pub(crate) mod liveness;
 pub(crate) mod properties;
-pub(crate) mod released_names;
 pub(crate) mod report;
 pub(crate) mod scripted;
 pub(crate) mod spreaders;

@@ -3,8 +3,7 @@
 //! A [`Suite`] is a small model with its properties. Each property is identified by its *claim*, a
 //! one-line description. A seeded [`Bug`] is a deliberate mutation of the protocol. Each property
 //! must *catch* such a bug in code that its suite runs, that is, fail when the bug is present.
-//! This shows that the property can fail. A property that its suite cannot violate is marked as
-//! [vacuous](PropertyReport::is_vacuous), and is no evidence.
+//! This shows that the property can fail.
 //!
 //! [`as_printed`] holds the algorithms of "The Art of Programming Gossip-based Systems",
 //! transcribed line by line, and the bugs that the checker finds in them. [`validation`] compares
@@ -22,6 +21,8 @@ extern crate alloc;
 #[cfg(not(demo_only))]
 pub mod as_printed;
 mod bugs;
+#[cfg(not(demo_only))]
+mod former;
 mod framework;
 #[cfg(not(demo_only))]
 mod protocols;
@@ -57,7 +58,6 @@ use std::sync::Arc;
 
 use rumormill_core::trace::{ReplayError, Replayed, Title};
 use rumormill_models::explore::{Limits, Progress};
-use rumormill_models::world::Scheduler;
 
 pub use bugs::list::{BUGS, Bug};
 pub use framework::exact::{
@@ -67,11 +67,11 @@ pub use framework::report::{
     BugReport, Catch, Evidence, PropertyReport, Report, SecondOpinion, SuiteError,
 };
 
+use framework::assumptions::assumptions;
 use framework::case::{Build, IntoModel, Name};
 use framework::credit::Credits;
-use framework::released_names::released;
 
-/// Shared with this package's tests, and not covered by the promise of compatibility.
+/// Items that only this package's tests need. They may change in any release.
 #[doc(hidden)]
 pub mod unstable {
     use super::{Catch, Credits, Suite, SuiteError};
@@ -201,38 +201,25 @@ impl Suite {
         self
     }
 
-    /// Returns the stable names of the suite's properties. Builds the model, but does not explore
-    /// it.
+    /// Returns the claims of the suite's properties. Builds the model, but does not explore it.
     ///
     /// # Errors
     /// When the model cannot be built.
     pub fn properties(&self) -> Result<Vec<&'static str>, SuiteError> {
         let model = (self.case)(None)?;
-        Ok(model.claims().iter().map(|claimed| released(claimed.name)).collect())
+        Ok(model.claims().iter().map(|property| property.name).collect())
     }
 
     /// Returns, in plain words, what the suite assumes beyond its [description](Self::about): that
-    /// timers wait for messages, if its scheduler is [`Scheduler::Prompt`]. Every verdict of the
-    /// suite rests on these assumptions. The wording may change between releases.
+    /// timers wait for messages, if its scheduler is
+    /// [`Prompt`](rumormill_models::world::Scheduler::Prompt). Every verdict of the suite rests on
+    /// these assumptions. The wording may change between releases.
     ///
     /// # Errors
     /// When the model cannot be built.
     pub fn assumptions(&self) -> Result<Vec<String>, SuiteError> {
-        Ok(match (self.case)(None)?.space().scheduler() {
-            Scheduler::Prompt { in_flight: 1 } => vec![
-                "no timer fires while any message is in flight, so messages of two timers never \
-                 cross"
-                    .into(),
-            ],
-            Scheduler::Prompt { in_flight } => vec![format!(
-                "no timer of a node fires while a message from or to that node is in flight, and no \
-                 timer at all while {in_flight} or more messages are in flight"
-            )],
-            Scheduler::Rounds
-            | Scheduler::Lockstep
-            | Scheduler::Asynchronous { .. }
-            | Scheduler::Timed { .. } => Vec::new(),
-        })
+        let model = (self.case)(None)?;
+        Ok(assumptions(model.space().scheduler()))
     }
 
     /// Checks the suite: explores the model, cross-checks it with stateright, evaluates the
@@ -316,6 +303,10 @@ pub fn replay(title: &Title, entries: &[u8]) -> Option<Result<Replayed, ReplayEr
         Some((suite, bug)) => (suite, Some(bug)),
         None => (&title.machine[..], None),
     };
+    #[cfg(not(demo_only))]
+    if let Some(replayed) = former::replay(suite, bug, entries) {
+        return Some(replayed);
+    }
     let mut all = catalogue().into_iter().chain(as_printed::catalogue());
     let suite = all.find(|candidate| candidate.name == suite)?;
     // Return `None` if the model cannot be built, since the trace cannot have come from it.

@@ -5,7 +5,6 @@ mod adoption;
 mod ages;
 mod assignment;
 mod averaging;
-mod broadcast_stack;
 mod collected;
 mod collecting;
 mod currency;
@@ -17,7 +16,6 @@ mod handshake;
 mod key_rotation;
 mod lifecycle;
 mod map;
-mod member;
 mod membership;
 mod mongering;
 mod negotiation;
@@ -49,7 +47,6 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Rényi-Erdős broadcast", renyi_erdos::suites()),
         ("Periodic gossip", periodic_gossip::suites()),
         ("Rumor mongering", mongering::suites()),
-        ("The Broadcast stack", broadcast_stack::suites()),
         ("Reliable broadcast", streams::suites()),
         ("Transport paths", path::suites()),
         ("Message stability", stability::suites()),
@@ -64,7 +61,6 @@ pub(crate) fn suites() -> Vec<Suite> {
         ("Search", search::suites()),
         ("Averaging", averaging::suites()),
         ("Sample & Collide", sampling::suites()),
-        ("The Member stack", member::suites()),
         ("The Standard stack", standard::suites()),
         ("The Standard stack under faults", standard_faults::suites()),
         ("SWIM membership", membership::suites()),

@@ -28,7 +28,7 @@ use std::num::NonZeroUsize;
 
 use rumormill_models::exact::{Answer, Estimate, Sampled};
 use rumormill_models::experiments::{
-    At, Kind, Measure, Point, Progress, Refused, Shard, Summary, Values, find,
+    Kind, Measure, Point, PointResults, Progress, Refused, Shard, Summary, Values, find,
 };
 use serde::Serialize;
 
@@ -310,13 +310,13 @@ impl Trial {
         let results = sweep.run(Shard::WHOLE, effort.threads, watch);
         let setting = format!("{}: {}", self.experiment, self.point);
         let measure = |row: &Row| results.figures().find(|measure| measure.name == row.figure);
-        let line = |at: &At, row: &Row| row.compare(&setting, at, measure(row));
+        let line = |at: &PointResults, row: &Row| row.compare(&setting, at, measure(row));
         Ok(results.points.iter().flat_map(|at| self.rows.iter().map(|row| line(at, row))).collect())
     }
 }
 
 impl Row {
-    fn compare(&self, setting: &str, at: &At, measure: Option<&Measure>) -> Line {
+    fn compare(&self, setting: &str, at: &PointResults, measure: Option<&Measure>) -> Line {
         let values = at.record.values(self.figure);
         let is_complete = self.is_conditional || values.total() == at.record.runs().len() as u64;
         let kind = measure.map_or(&Kind::Figure, |measure| &measure.kind);

@@ -12,7 +12,7 @@ use rumormill_models::explore::{
     Exploration, ExploreError, Limit, Limits, Property, PropertyKind, explore, explore_watched,
 };
 use rumormill_models::stateright::unstable::check_surely;
-use rumormill_models::stateright::{Asked, Encoded, Judged, Step};
+use rumormill_models::stateright::{Encoded, ErasedModel, SharedModel, Step};
 use rumormill_models::world::{Fault, Scheduler, Setting, Witness, World, group};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model};
@@ -184,7 +184,7 @@ fn an_adversary_that_loses_everything_is_not_fair() {
 }
 
 /// A world as a stateright model, with the `eventually` property that all nodes are informed.
-struct Eventually(Asked);
+struct Eventually(ErasedModel);
 
 impl Model for Eventually {
     type State = Encoded;
@@ -216,7 +216,7 @@ fn stateright_says_nothing_of_what_goes_round_for_ever() {
     let exploration = explore(&world, &[all_informed(PropertyKind::Surely)], Limits::default());
     let exploration = exploration.expect("a small world");
     let properties = Arc::new(vec![all_informed(PropertyKind::Surely)]);
-    let eventually = Eventually(Judged { world: Arc::new(world), properties }.asked());
+    let eventually = Eventually(SharedModel { world: Arc::new(world), properties }.asked());
     let checker = eventually.checker().spawn_bfs().join();
     assert_eq!(checker.unique_state_count(), exploration.graph.states() as usize);
     assert!(checker.discoveries().is_empty(), "stateright found a counterexample");
@@ -239,7 +239,8 @@ fn stateright_decides_liveness_as_safety_like_the_explorer() {
                             >= goal
                     },
                 );
-                let model = Asked::of(&world(nodes, Mode::Push, scheduler, loss), vec![informed]);
+                let model =
+                    ErasedModel::of(&world(nodes, Mode::Push, scheduler, loss), vec![informed]);
                 let theirs = check_surely(&model, GOAL).verdicts;
                 let exploration =
                     model.explore(Limits::default(), &mut |_| {}).expect("a small world");
@@ -300,7 +301,7 @@ fn a_world_that_takes_more_memory_than_it_may_is_incomplete() {
     let limits = Limits { bytes: 1 << 20, ..Limits::default() };
     let mut latest = None;
     let refused = explore_watched(&world, &[], limits, &mut |progress| latest = Some(progress));
-    let Some(ExploreError::Incomplete { states, frontier, limit }) = refused.err() else {
+    let Some(ExploreError::Incomplete { states, frontier, limit, .. }) = refused.err() else {
         panic!("the limit was not hit");
     };
     assert_eq!(limit, Limit::Bytes(1 << 20));

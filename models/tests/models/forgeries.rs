@@ -7,7 +7,7 @@ use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{sample, seeded};
 use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{
     Fault, MAX_FORGERIES, Scheduler, Setting, Snapshot, World, WorldError, group,
 };
@@ -55,11 +55,11 @@ fn vaults(nodes: u8, ticks: bool) -> Setting<Vault, ()> {
 fn explored(
     setting: Setting<Vault, ()>,
     properties: Vec<Property<Vault, ()>>,
-) -> (Judged<Vault, ()>, Exploration) {
+) -> (SharedModel<Vault, ()>, Exploration) {
     let world = World::new(setting).expect("a world");
     let exploration = explore(&world, &properties, Limits::default()).expect("a small world");
     assert!(world.every_fault_struck());
-    (Judged { world: Arc::new(world), properties: Arc::new(properties) }, exploration)
+    (SharedModel { world: Arc::new(world), properties: Arc::new(properties) }, exploration)
 }
 
 fn any_open(at: &Snapshot<'_, Vault, ()>) -> bool {

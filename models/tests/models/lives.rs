@@ -8,7 +8,7 @@ use rumormill_models::ModelPeer;
 use rumormill_models::exact::export::write_drn;
 use rumormill_models::exact::{Effort, Exact, Reward, sample, seeded};
 use rumormill_models::explore::{Exploration, Graph, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{
     Fault, MAX_BUDGET, Scheduler, Setting, Snapshot, World, WorldError, later_life,
 };
@@ -90,10 +90,10 @@ fn greeting_a_restarted_one() -> Setting<Greeter, ()> {
 fn explored(
     setting: Setting<Greeter, ()>,
     properties: Vec<Property<Greeter, ()>>,
-) -> (Judged<Greeter, ()>, Exploration) {
+) -> (SharedModel<Greeter, ()>, Exploration) {
     let world = World::new(setting).expect("a world");
     let exploration = explore(&world, &properties, Limits::default()).expect("a small world");
-    (Judged { world: Arc::new(world), properties: Arc::new(properties) }, exploration)
+    (SharedModel { world: Arc::new(world), properties: Arc::new(properties) }, exploration)
 }
 
 fn size(setting: Setting<Greeter, ()>) -> (u32, usize) {
@@ -140,7 +140,7 @@ fn a_machine_lives_as_often_as_the_budget_allows() {
 
 /// Replays the evidence of a verdict; also returns the lines of its story.
 fn replayed(
-    judged: &Judged<Greeter, ()>,
+    judged: &SharedModel<Greeter, ()>,
     exploration: &Exploration,
     verdict: usize,
 ) -> (Replayed, String) {

@@ -22,6 +22,7 @@ mod reports;
 mod roll_call;
 mod sampling;
 mod simulate;
+mod stacked;
 mod starvation;
 mod stateright;
 mod symmetry;

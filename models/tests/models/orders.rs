@@ -9,7 +9,7 @@ use rumormill_models::exact::{Effort, Exact, Extremes, Reward};
 use rumormill_models::explore::{
     Exploration, ExploreError, Graph, Limits, Property, PropertyKind, explore,
 };
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError};
 use serde::{Deserialize, Serialize};
 
@@ -146,7 +146,7 @@ fn stateright_counts_the_same_states() {
         Property::new("both are called", PropertyKind::Sometimes, both),
     ];
     let (world, exploration) = explored(setting(), &properties).expect("a small world");
-    let judged = Judged { world: Arc::new(world), properties: Arc::new(properties) };
+    let judged = SharedModel { world: Arc::new(world), properties: Arc::new(properties) };
     for search in [Search::Breadth, Search::Depth] {
         let opinion = second_opinion(&judged, search);
         assert!(opinion.agrees(exploration.graph.states() as usize, &exploration.verdicts));
@@ -205,13 +205,27 @@ fn the_run_that_shows_it_is_a_run_of_the_real_machines() {
 #[test]
 fn a_machine_that_takes_the_first_is_refused() {
     let refusal = |takes, requests| explored(hosting(takes, &[1, 2], requests), &[]).err();
-    let order_matters = |node| Some(WorldError::OrderMatters { node }.into());
+    let order_matters = |error| {
+        matches!(error, Some(ExploreError::World(WorldError::OrderMatters { node: 0, .. })))
+    };
     let call = vec![(ModelPeer(0), Ask::Call)];
     assert_eq!(refusal(Takes::Any, call.clone()), None);
-    assert_eq!(refusal(Takes::FirstOfView, call), order_matters(0));
+    assert!(order_matters(refusal(Takes::FirstOfView, call)));
     let tell = vec![(ModelPeer(1), Ask::Tell(vec![ModelPeer(1), ModelPeer(2)]))];
     assert_eq!(refusal(Takes::Any, tell.clone()), None);
-    assert_eq!(refusal(Takes::FirstOfMessage, tell), order_matters(0));
+    assert!(order_matters(refusal(Takes::FirstOfMessage, tell)));
+}
+
+#[test]
+fn a_refusal_keeps_its_details_on_another_thread_and_after_another_refusal() {
+    let refusal = |takes| {
+        let setting = hosting(takes, &[1, 2], vec![(ModelPeer(0), Ask::Call)]);
+        explored(setting, &[]).err().expect("a refusal")
+    };
+    let first = refusal(Takes::FirstOfView);
+    let text = first.to_string();
+    assert_ne!(refusal(Takes::Notes).to_string(), text);
+    assert_eq!(std::thread::spawn(move || first.to_string()).join().ok(), Some(text));
 }
 
 /// The message names the event, the list, and both outcomes; so does what a `main` prints of the error.

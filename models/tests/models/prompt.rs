@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError, group};
 use serde::{Deserialize, Serialize};
 
@@ -86,7 +86,7 @@ fn claims() -> Vec<Property<Prober, ()>> {
 fn explored(setting: Setting<Prober, ()>) -> [bool; 3] {
     let world = World::new(setting).expect("a sound setting");
     let exploration = explore(&world, &claims(), Limits::default()).expect("a small world");
-    let judged = Judged { world: Arc::new(world), properties: Arc::new(claims()) };
+    let judged = SharedModel { world: Arc::new(world), properties: Arc::new(claims()) };
     let states = exploration.graph.states() as usize;
     for search in [Search::Breadth, Search::Depth] {
         assert!(second_opinion(&judged, search).agrees(states, &exploration.verdicts));

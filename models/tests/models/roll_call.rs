@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_core::{Context, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Limits, Property, explore};
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{Scheduler, Setting, Snapshot, World, group};
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +94,7 @@ pub(crate) fn judged(world: World<RollCall, ()>, properties: Vec<Claim>) -> (u32
     let explored = explore(&world, &properties, Limits::default()).expect("a small world");
     assert!(world.every_fault_struck());
     let states = explored.graph.states();
-    let judged = Judged { world: Arc::new(world), properties: Arc::new(properties) };
+    let judged = SharedModel { world: Arc::new(world), properties: Arc::new(properties) };
     for search in [Search::Breadth, Search::Depth] {
         assert!(second_opinion(&judged, search).agrees(states as usize, &explored.verdicts));
     }

@@ -54,7 +54,6 @@ struct Judged {
     holds: bool,
     report: String,
     lines: String,
-    story: String,
 }
 
 /// Whether all running nodes come to the goal.
@@ -73,10 +72,9 @@ fn judge<X: Protocol<ModelPeer>>(
     let once = explored.judge(0, PropertyKind::AlmostSurelyIfFair).expect("a verdict");
     assert_eq!(once.holds, verdict.holds, "the goals are stable");
     let lines = explored.execution(&world, verdict).expect("a run").map(|it| it.lines());
-    let story = explored.story(&world, verdict).expect("a run").map(|it| it.lines());
-    let [lines, story] = [lines, story].map(|it| it.unwrap_or_default().join("\n"));
+    let lines = lines.unwrap_or_default().join("\n");
     let report = explored.report(&world, verdict).expect("a run").to_string();
-    Judged { holds: verdict.holds, report, lines, story }
+    Judged { holds: verdict.holds, report, lines }
 }
 
 fn has_all(union: &Union) -> bool {
@@ -96,11 +94,10 @@ fn starvation_is_explained_and_a_fair_world_rules_it_out() {
             setting.faults.duplication = duplication;
             setting
         };
-        let Judged { holds, report, lines, story } = judge(setting(), false, has_all);
+        let Judged { holds, report, lines } = judge(setting(), false, has_all);
         assert!(!holds, "{scheduler:?}");
         assert!(lines.contains(note) && report.contains(note), "{lines}\n{report}");
         assert!(report.ends_with("it holds in `World::builder(setting).fair()`"), "{report}");
-        assert!(story.ends_with("for ever"), "{story}");
 
         let fair = judge(setting(), true, has_all);
         assert!(fair.holds, "{}", fair.report);
@@ -130,9 +127,9 @@ fn a_fair_world_makes_its_requests() {
 #[test]
 fn idle_timers_do_not_look_starved() {
     let setting = Setting { first_requests: Vec::new(), ..union(ASYNCHRONOUS, 3) };
-    let Judged { lines, story, .. } = judge(setting, false, has_all);
+    let Judged { lines, .. } = judge(setting, false, has_all);
     assert!(lines.ends_with("for ever"), "{lines}");
-    assert_eq!([lines, story].map(|text| text.matches("fires").count()), [3, 1]);
+    assert_eq!(lines.matches("fires").count(), 3);
 }
 
 #[test]

@@ -6,7 +6,6 @@ use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicG
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::rumor::Notice;
 use rumormill_core::seen::Memory;
-use rumormill_core::stacks::broadcast::{self, Broadcast};
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Bias, Context, Effect, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
@@ -19,6 +18,8 @@ use rumormill_models::world::{
     WorldError, group,
 };
 use serde::{Deserialize, Serialize};
+
+use crate::stacked::{RepairedFlood, broadcast};
 
 type Gossip = PeriodicGossip<ModelPeer>;
 
@@ -225,11 +226,11 @@ fn renyi_erdos_worlds() {
 #[test]
 fn stacks_and_several_origins() {
     let stacked = || Setting {
-        first_requests: vec![(ModelPeer(0), broadcast::Request::broadcast("a".into()))],
+        first_requests: vec![(ModelPeer(0), broadcast("a".into()))],
         anonymous_senders: true,
         stop: Some(Box::new(all_know)),
         ..Setting::new(
-            group(4, &Broadcast::new(4, flood(), gossip(Mode::Push))),
+            group(4, &RepairedFlood::new(flood(), gossip(Mode::Push))),
             Witness::default(),
             ROUNDS,
         )

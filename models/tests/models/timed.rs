@@ -7,7 +7,7 @@ use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward, sample, seeded};
 use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, group};
 use serde::{Deserialize, Serialize};
 
@@ -121,10 +121,10 @@ fn asker(at: &At<'_>) -> Prober {
 fn explored(
     setting: Setting<Prober, ()>,
     properties: Vec<Property<Prober, ()>>,
-) -> (Judged<Prober, ()>, Exploration) {
+) -> (SharedModel<Prober, ()>, Exploration) {
     let world = World::new(setting).expect("a world");
     let exploration = explore(&world, &properties, Limits::default()).expect("a small world");
-    let judged = Judged { world: Arc::new(world), properties: Arc::new(properties) };
+    let judged = SharedModel { world: Arc::new(world), properties: Arc::new(properties) };
     for search in [Search::Breadth, Search::Depth] {
         let opinion = second_opinion(&judged, search);
         assert!(opinion.agrees(exploration.graph.states() as usize, &exploration.verdicts));

@@ -10,9 +10,9 @@ use rumormill_models::draws::DrawError;
 use rumormill_models::explore::{
     ExploreError, Graph, Limit, Limits, Property, PropertyKind, explore,
 };
-use rumormill_models::stateright::{Judged, Search, second_opinion};
+use rumormill_models::stateright::{Search, SharedModel, second_opinion};
 use rumormill_models::world::{
-    Application, Fault, Faults, Local, MAX_BUDGET, Price, Scheduler, Setting, Snapshot, World,
+    Application, Cost, Fault, Faults, Local, MAX_BUDGET, Scheduler, Setting, Snapshot, World,
     WorldError, group,
 };
 use rumormill_models::{ModelPeer, Weight};
@@ -263,7 +263,7 @@ fn a_full_network_drops_messages_without_cost() {
         assert!(graph.successors(state).iter().all(|&after| crowd(after) + 1 == crowd(state)));
         let mut choices = graph.choices_of(state);
         assert!(choices.all(|choice| {
-            *graph.price_of(choice) == Price::NOTHING && graph.claim_of(choice).is_none()
+            *graph.price_of(choice) == Cost::NOTHING && graph.claim_of(choice).is_none()
         }));
     }
     assert!(was_full);
@@ -423,7 +423,7 @@ fn hidden_effects_are_caught() {
     let error = explore(&world, &[], Limits::default()).err();
     assert!(matches!(
         error,
-        Some(ExploreError::World(WorldError::Draws { node: 0, error: DrawError::Impure }))
+        Some(ExploreError::World(WorldError::Draws { node: 0, error: DrawError::Impure, .. }))
     ));
 }
 
@@ -502,7 +502,7 @@ fn hidden_state_is_caught() {
     let error = explore(&world, &[], Limits::default()).err();
     assert!(matches!(
         error,
-        Some(ExploreError::World(WorldError::Draws { node: 0, error: DrawError::Impure }))
+        Some(ExploreError::World(WorldError::Draws { node: 0, error: DrawError::Impure, .. }))
     ));
 }
 
@@ -533,8 +533,10 @@ impl Protocol<ModelPeer> for Stubborn {
 fn a_handler_that_may_draw_for_ever_is_refused() {
     let world = World::new(setting(1, &Stubborn)).expect("a world");
     let error = explore(&world, &[], Limits::default()).err();
-    let expected = WorldError::Draws { node: 0, error: DrawError::Endless };
-    assert_eq!(error, Some(ExploreError::World(expected)));
+    assert!(matches!(
+        error,
+        Some(ExploreError::World(WorldError::Draws { node: 0, error: DrawError::Endless, .. }))
+    ));
     // The counters remain available after the error.
     assert_eq!(world.tally().overflow, 0);
 }
@@ -549,7 +551,7 @@ fn stateright_counts_the_same_and_draws_the_path() {
         Property::new("always told", PropertyKind::Always, told),
     ];
     let exploration = explore(&world, &claims, Limits::default()).expect("a small world");
-    let judged = Judged { world, properties: Arc::new(claims) };
+    let judged = SharedModel { world, properties: Arc::new(claims) };
     for search in [Search::Breadth, Search::Depth] {
         let opinion = second_opinion(&judged, search);
         assert!(opinion.agrees(exploration.graph.states() as usize, &exploration.verdicts));

@@ -28,7 +28,8 @@ pub(super) fn probe(socket: &Path) -> io::Result<Liveness> {
     if socket.exists() && is_locked(socket) {
         return Ok(Liveness::Live);
     }
-    // Releases up to 0.1.4 hold no lock. On Linux, a blocking call would wait for a full queue.
+    // The lock file of a running node may have been removed, as happens to old files in `/tmp`.
+    // On Linux, a blocking call would wait for a full queue.
     let client = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     client.set_nonblocking(true)?;
     let short = ShortPath::to(socket)?;
@@ -90,7 +91,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn a_full_queue_does_not_block_the_probe_of_an_earlier_release() -> io::Result<()> {
+    fn a_full_queue_does_not_block_the_probe_of_a_socket_without_a_lock() -> io::Result<()> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("node.sock");
         let listener = bind(&path)?;

@@ -19,7 +19,7 @@ use super::query::{Query, decode};
 use super::response::{EVENTS, JSON, Response, content, json, marked, stream, text};
 use super::routes::Route;
 use super::updates::Updates;
-use super::{admission, conditions, messages, metrics};
+use super::{admission, conditions, metrics};
 use crate::agent::protocol::request::Edit;
 use crate::agent::protocol::status::now;
 use crate::agent::service::slots::{Kind, Slot};
@@ -102,6 +102,8 @@ async fn dispatch(
     service: &Service,
 ) -> Result<Response, Failure> {
     let name = decode(name)?;
+    let known = route.parameters(&head.method);
+    let query = Query::parse(head.uri.query().unwrap_or_default(), &known)?;
     if route.access(&head.method) == Access::Change {
         let exists = || route == Route::Key && service.cluster.map().item(&name).is_some();
         conditions::check_change(&head.headers, exists)?;
@@ -111,13 +113,7 @@ async fn dispatch(
             conditions::check_length(head)?;
         }
     }
-    let exchange = || -> Result<_, Failure> {
-        let query = match (route, head.uri.query().unwrap_or_default()) {
-            (Route::Messages, query) => Query::parse_only(query, messages::is_broadcast_parameter)?,
-            (_, query) => Query::parse(query)?,
-        };
-        Ok(Exchange { query, service: service.clone() })
-    };
+    let exchange = Exchange { query, service: service.clone() };
     match route {
         Route::Live => Ok(live(service)),
         Route::Ready => Ok(ready(service).await),
@@ -129,32 +125,32 @@ async fn dispatch(
             Ok(marked(json(&status), status.stale.as_ref()))
         }
         Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
-        Route::Members if head.method == Method::DELETE => exchange()?.forget_failed(),
-        Route::Members => exchange()?.members(),
-        Route::Member => exchange()?.forget(&name),
-        Route::Owners => exchange()?.owners(name),
-        Route::Messages => exchange()?.broadcast(body).await,
-        Route::Events => exchange()?.events(),
-        Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,
-        Route::Key if head.method == Method::DELETE => exchange()?.delete(&name).await,
-        Route::Key => exchange()?.get(&name).await,
-        Route::List if head.method == Method::DELETE => exchange()?.delete_prefix().await,
-        Route::List => exchange()?.list().await,
-        Route::Watch => exchange()?.watch().await,
-        Route::Export => exchange()?.export().await,
-        Route::Import => exchange()?.import(&head.headers, body).await,
-        Route::Publish => exchange()?.publish(name, body).await,
-        Route::Subscribe => exchange()?.subscribe(&name, client.presence()).await,
-        Route::Query => exchange()?.ask(name, body).await,
-        Route::Respond => exchange()?.respond(name, client.presence()),
-        Route::Reply => exchange()?.reply(&name, body).await,
-        Route::Stats => exchange()?.stats(name).await,
-        Route::Reachability if head.method == Method::POST => exchange()?.test_reachability().await,
-        Route::Reachability => exchange()?.latest_reachability(),
-        Route::Tags => exchange()?.tags(Edit::default()),
-        Route::Tag => exchange()?.tag(name, (head.method == Method::PUT).then_some(body)).await,
-        Route::Gauges => exchange()?.gauges(Edit::default()),
-        Route::Gauge => exchange()?.gauge(name, (head.method == Method::PUT).then_some(body)).await,
+        Route::Members if head.method == Method::DELETE => exchange.forget_failed(),
+        Route::Members => exchange.members(),
+        Route::Member => exchange.forget(&name),
+        Route::Owners => exchange.owners(name),
+        Route::Messages => exchange.broadcast(body).await,
+        Route::Events => Ok(exchange.events()),
+        Route::Key if head.method == Method::PUT => exchange.put(name, body).await,
+        Route::Key if head.method == Method::DELETE => exchange.delete(&name).await,
+        Route::Key => exchange.get(&name).await,
+        Route::List if head.method == Method::DELETE => exchange.delete_prefix().await,
+        Route::List => exchange.list().await,
+        Route::Watch => exchange.watch().await,
+        Route::Export => exchange.export().await,
+        Route::Import => exchange.import(&head.headers, body).await,
+        Route::Publish => exchange.publish(name, body).await,
+        Route::Subscribe => exchange.subscribe(&name, client.presence()).await,
+        Route::Query => exchange.ask(name, body).await,
+        Route::Respond => exchange.respond(name, client.presence()),
+        Route::Reply => exchange.reply(&name, body).await,
+        Route::Stats => exchange.stats(name).await,
+        Route::Reachability if head.method == Method::POST => exchange.test_reachability().await,
+        Route::Reachability => exchange.latest_reachability(),
+        Route::Tags => exchange.tags(Edit::default()),
+        Route::Tag => exchange.tag(name, (head.method == Method::PUT).then_some(body)).await,
+        Route::Gauges => exchange.gauges(Edit::default()),
+        Route::Gauge => exchange.gauge(name, (head.method == Method::PUT).then_some(body)).await,
     }
 }
 

@@ -19,13 +19,12 @@ impl Exchange {
     pub(super) fn members(mut self) -> Result<Response, Failure> {
         let tags = self.query.tags()?;
         let mut states = Vec::new();
-        while let Some(name) = self.query.take::<String>("state")? {
+        for name in self.query.take_all("state") {
             let state = State::ALL.into_iter().find(|state| state.name() == name);
             let names = State::ALL.map(State::name).join(", ");
             states.push(state.ok_or(BadUrl::Choice("state", name, format!("one of {names}")))?);
         }
         let refuse_stale = self.query.refuse_stale()?;
-        self.query.finish()?;
         let stale = self.service.check_members(refuse_stale)?;
         let mut members = self.service.members();
         members.retain(|member| states.is_empty() || states.contains(&member.state));
@@ -38,7 +37,6 @@ impl Exchange {
 
     /// `DELETE /members/NAME`: forgets the failed members with this name or address.
     pub(super) fn forget(self, member: &str) -> Result<Response, Failure> {
-        self.query.finish()?;
         Ok(forgotten(&self.service.cluster.forget(member)?))
     }
 
@@ -47,7 +45,6 @@ impl Exchange {
     pub(super) fn forget_failed(mut self) -> Result<Response, Failure> {
         let failed = self.query.flag("failed")?;
         let force = self.query.flag("force")?;
-        self.query.finish()?;
         if !failed {
             return Err(Failure::invalid(
                 "use DELETE /members/NAME for one member, or DELETE /members?failed for all failed members",
@@ -60,7 +57,6 @@ impl Exchange {
         let placement = self.query.take("placement")?;
         let count = self.query.take("count")?;
         let refuse_stale = self.query.refuse_stale()?;
-        self.query.finish()?;
         match self.service.owners(Locate { key, placement, count, refuse_stale }) {
             Ok(owners) => Ok(marked(json(&owners), owners.stale.as_ref())),
             Err(NoOwner::Stale(error)) => Err(error.into()),

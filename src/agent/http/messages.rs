@@ -24,21 +24,12 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a subscription waits for the node to join its cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The query parameters of `POST /messages`. Unlike other routes, this route ignores unknown
-/// parameters, for compatibility with the first release, in which it ignored the whole query.
-const BROADCAST: [&str; 9] =
-    ["all", "at_least", "doubt", "processed", "share", "stored", "tag", "trust_list", "within_ms"];
-
 /// The response to a confirmed broadcast. It has all fields of an unconfirmed one.
 #[derive(Serialize)]
 struct Confirmed<'a> {
     #[serde(flatten)]
     proof: &'a Proof,
     neighbors: usize,
-}
-
-pub(super) fn is_broadcast_parameter(name: &str) -> bool {
-    BROADCAST.contains(&name)
 }
 
 fn broadcast_requirement(mut query: Query) -> Result<Option<Confirmation>, Failure> {
@@ -50,13 +41,8 @@ fn broadcast_requirement(mut query: Query) -> Result<Option<Confirmation>, Failu
     Ok(wanted.map(|wanted| Confirmation { doubt: doubt.unwrap_or(0.0), processed, ..wanted }))
 }
 
-/// Rejects delivery requirements that do not apply to broadcasts.
+/// Rejects a delivery requirement with a value that is out of range.
 fn check(wanted: &Confirmation) -> Result<(), Failure> {
-    if wanted.stored {
-        return Err(Failure::invalid(
-            "`stored` applies only to writes of the map; leave `stored` out",
-        ));
-    }
     wanted.wanted().in_ticks(Duration::from_millis(1)).map(drop).map_err(Failure::invalid)
 }
 
@@ -82,9 +68,8 @@ impl Exchange {
     }
 
     /// `GET /events`: broadcasts and membership changes, as server-sent events.
-    pub(super) fn events(self) -> Result<Response, Failure> {
-        self.query.finish()?;
-        Ok(stream(EVENTS, self.service.events(), self.service))
+    pub(super) fn events(self) -> Response {
+        stream(EVENTS, self.service.events(), self.service)
     }
 
     /// `POST /publish/TOPIC`. If the delivery requirement is not met, the response has an error
@@ -124,7 +109,6 @@ impl Exchange {
     ) -> Result<Response, Failure> {
         let request =
             Subscribe { pattern: pattern.into(), drop_oldest: self.query.flag("drop_oldest")? };
-        self.query.finish()?;
         let cluster = &self.service.cluster;
         // Even on a node that has joined, a silent member delays a subscription by the stall timeout.
         // That timeout is rounded up to whole gossip intervals.

@@ -10,7 +10,6 @@ const LONGEST_VALUE: usize = 1 << 16;
 
 impl Exchange {
     pub(super) fn tags(self, edit: Edit<String>) -> Result<Response, Failure> {
-        self.query.finish()?;
         Ok(json(&self.service.edit_tags(edit).map_err(Failure::invalid)?))
     }
 
@@ -23,7 +22,6 @@ impl Exchange {
     }
 
     pub(super) fn gauges(self, edit: Edit<f64>) -> Result<Response, Failure> {
-        self.query.finish()?;
         Ok(json(&self.service.edit_gauges(edit).map_err(Failure::invalid)?))
     }
 

@@ -40,13 +40,11 @@ impl Exchange {
     /// `GET /respond/NAME`: the queries for the client to answer, as server-sent events.
     pub(super) fn respond(mut self, name: String, presence: Presence) -> Result<Response, Failure> {
         let takes_over = self.query.flag("take_over")?;
-        self.query.finish()?;
         Ok(stream(EVENTS, self.service.respond(name, takes_over, presence)?, self.service))
     }
 
     pub(super) async fn reply(mut self, id: &str, body: Upload) -> Result<Response, Failure> {
         let is_error = self.query.flag("error")?;
-        self.query.finish()?;
         let body = read(body, MAX_MESSAGE).await?;
         let reply = if is_error { Err(String::from_utf8_lossy(&body).into()) } else { Ok(body) };
         let replied = self.service.reply(id, reply);

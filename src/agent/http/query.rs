@@ -1,7 +1,7 @@
-//! Parses the query string of a URL. Each route takes the parameters that it knows. Any remaining
-//! parameter is an error, so that nothing is silently ignored.
+//! Parses the query string of a URL. A parameter that the route does not declare is an error, so
+//! that a misspelt one is not silently ignored.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::str::FromStr;
 use std::time::Duration;
@@ -14,8 +14,6 @@ use crate::agent::protocol::selection::Selection;
 pub(super) struct Query {
     /// The parameters that have not been taken yet.
     rest: Vec<(String, String)>,
-    /// The names that the route has asked for.
-    known: BTreeSet<&'static str>,
 }
 
 /// What is wrong with a URL.
@@ -26,7 +24,7 @@ pub(super) enum BadUrl {
     #[error("the parameter {0:?} is unknown; this request takes {1}")]
     Unknown(String, String),
     #[error("the parameter `{0}` is repeated; give it only once")]
-    Repeated(String),
+    Repeated(&'static str),
     #[error("{1:?} is not a value of the parameter `{0}`; use {2}")]
     Choice(&'static str, String, String),
 }
@@ -69,31 +67,45 @@ pub(super) fn decode(text: &str) -> Result<String, BadUrl> {
     percent_decode_str(text).decode_utf8().map(Into::into).or(Err(BadUrl::Encoding))
 }
 
+/// Lists the names of parameters for an error message.
+fn list(names: &[&str]) -> String {
+    let mut names = names.to_vec();
+    names.sort_unstable();
+    if names.is_empty() { "none".into() } else { names.join(", ") }
+}
+
 impl Query {
-    pub(super) fn parse(query: &str) -> Result<Self, BadUrl> {
-        Self::parse_only(query, |_| true)
-    }
-
-    /// Parses only the parameters whose names pass `is_known`. As in a form, `+` is a space.
-    pub(super) fn parse_only(query: &str, is_known: fn(&str) -> bool) -> Result<Self, BadUrl> {
+    /// Parses a query string that may have the parameters `known`. As in a form, `+` is a space.
+    pub(super) fn parse(query: &str, known: &[&str]) -> Result<Self, BadUrl> {
         let query = query.replace('+', " ");
-        let pairs = query
-            .split('&')
-            .filter(|pair| !pair.is_empty())
-            .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
-            .filter(|(name, _)| is_known(&percent_decode_str(name).decode_utf8_lossy()))
-            .map(|(name, value)| Ok((decode(name)?, decode(value)?)));
-        Ok(Self { rest: pairs.collect::<Result<_, _>>()?, known: BTreeSet::new() })
+        let mut rest = Vec::new();
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let name = decode(name)?;
+            if !known.contains(&name.as_str()) {
+                return Err(BadUrl::Unknown(name, list(known)));
+            }
+            rest.push((name, decode(value)?));
+        }
+        Ok(Self { rest })
     }
 
+    /// Takes all values of a parameter that may be repeated.
+    pub(super) fn take_all(&mut self, name: &str) -> Vec<String> {
+        let pairs = self.rest.extract_if(.., |(key, _)| key == name);
+        pairs.map(|(_, value)| value).collect()
+    }
+
+    /// Takes a parameter that may be given once.
     pub(super) fn take<T: Parameter>(&mut self, name: &'static str) -> Result<Option<T>, BadUrl> {
-        self.known.insert(name);
-        let index = self.rest.iter().position(|(key, _)| key == name);
-        let value = index.map(|index| self.rest.remove(index).1);
+        let mut values = self.take_all(name);
+        if values.len() > 1 {
+            return Err(BadUrl::Repeated(name));
+        }
         let parse = |value: String| {
             T::from_str(&value).map_err(|_| BadUrl::Choice(name, value, T::EXPECTED.into()))
         };
-        value.map(parse).transpose()
+        values.pop().map(parse).transpose()
     }
 
     /// Takes a Boolean parameter. A parameter without a value is true.
@@ -125,7 +137,7 @@ impl Query {
         wanted.stored = self.flag("stored")?;
         wanted.trust_list = self.flag("trust_list")?;
         wanted.tags = self.tags()?;
-        self.finish().map(|()| Some(wanted))
+        Ok(Some(wanted))
     }
 
     /// Parses the remaining parameters as a selection of the members that a query is sent to.
@@ -135,19 +147,18 @@ impl Query {
         let all = self.flag("all")?;
         let within_ms = self.take("within_ms")?;
         let refuse_stale = self.refuse_stale()?;
-        self.finish().map(|()| Selection { tags, member, all, within_ms, refuse_stale })
+        Ok(Selection { tags, member, all, within_ms, refuse_stale })
     }
 
-    /// Takes the `prefix` parameter, and checks that no other parameter remains.
-    pub(super) fn into_prefix(mut self) -> Result<String, BadUrl> {
-        let prefix = self.take("prefix")?.unwrap_or_default();
-        self.finish().map(|()| prefix)
+    /// Takes the `prefix` parameter, which is empty by default.
+    pub(super) fn prefix(&mut self) -> Result<String, BadUrl> {
+        Ok(self.take("prefix")?.unwrap_or_default())
     }
 
     /// Takes each `tag=KEY=VALUE`.
     pub(super) fn tags(&mut self) -> Result<BTreeMap<String, String>, BadUrl> {
         let mut tags = BTreeMap::new();
-        while let Some(tag) = self.take::<String>("tag")? {
+        for tag in self.take_all("tag") {
             match tag.split_once('=') {
                 Some((key, value)) if tags.insert(key.into(), value.into()).is_none() => {}
                 _ => return Err(BadUrl::Choice("tag", tag, "KEY=VALUE, once for each key".into())),
@@ -155,24 +166,24 @@ impl Query {
         }
         Ok(tags)
     }
-
-    /// Checks that all parameters were taken.
-    pub(super) fn finish(self) -> Result<(), BadUrl> {
-        let Some((name, _)) = self.rest.into_iter().next() else { return Ok(()) };
-        Err(match Vec::from_iter(self.known) {
-            known if known.contains(&&name[..]) => BadUrl::Repeated(name),
-            known if known.is_empty() => BadUrl::Unknown(name, "none".into()),
-            known => BadUrl::Unknown(name, known.join(", ")),
-        })
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use hyper::Method;
     use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
     use proptest::prelude::*;
 
     use super::*;
+    use crate::agent::http::routes::Route;
+
+    fn requirement(query: &str) -> Result<Option<Confirmation>, BadUrl> {
+        Query::parse(query, &Route::Import.parameters(&Method::POST))?.into_requirement()
+    }
+
+    fn selection(query: &str) -> Result<Selection, BadUrl> {
+        Query::parse(query, &Route::Query.parameters(&Method::POST))?.into_selection()
+    }
 
     #[test]
     fn an_invalid_number_is_refused_with_advice() {
@@ -181,7 +192,7 @@ mod tests {
             ("share=half", "`share`; use a decimal number"),
             ("within_ms=5s", "`within_ms`; use a whole number without a sign or a unit"),
         ] {
-            let error = Query::parse(query).and_then(Query::into_requirement).expect_err(query);
+            let error = requirement(query).expect_err(query);
             assert!(error.to_string().contains(advice), "{error}");
         }
     }
@@ -191,22 +202,22 @@ mod tests {
         fn a_parameter_is_read_as_it_was_encoded(value: String) {
             let encoded = utf8_percent_encode(&value, NON_ALPHANUMERIC).to_string();
             prop_assert_eq!(&decode(&encoded)?, &value);
-            let mut query = Query::parse(&format!("all&prefix={}", encoded.replace("%20", "+")))?;
+            let query = format!("all&prefix={}", encoded.replace("%20", "+"));
+            let mut query = Query::parse(&query, &["all", "prefix"])?;
             prop_assert_eq!((query.take("prefix")?, query.flag("all")?), (Some(value), true));
-            query.finish()?;
         }
 
         #[test]
         fn a_boolean_has_any_letter_case(value in "[tT][rR][uU][eE]|[fF][aA][lL][sS][eE]") {
             let query = format!("all={value}");
-            prop_assert_eq!(Query::parse(&query)?.flag("all")?, value.len() == 4);
+            prop_assert_eq!(Query::parse(&query, &["all"])?.flag("all")?, value.len() == 4);
         }
 
         #[test]
         fn a_requirement_is_refused_or_has_only_known_parameters(
             query in "((share|tag|stored|at_least|x)(=(0|1|-1|a=b|true|%ff|%|))?&){0,4}",
         ) {
-            if let Ok(wanted) = Query::parse(&query).and_then(Query::into_requirement) {
+            if let Ok(wanted) = requirement(&query) {
                 prop_assert!(!query.contains('x') && query.matches("share").count() <= 1);
                 prop_assert_eq!(wanted.is_some_and(|it| it.stored), query.contains("stored"));
             }
@@ -216,7 +227,7 @@ mod tests {
         fn a_selection_is_refused_or_has_only_known_parameters(
             query in "((member|tag|all|within_ms|x)(=(0|-1|a=b|true|%ff|))?&){0,4}",
         ) {
-            if let Ok(selection) = Query::parse(&query).and_then(Query::into_selection) {
+            if let Ok(selection) = selection(&query) {
                 prop_assert!(!query.contains('x'));
                 prop_assert_eq!(selection.tags.len(), query.matches("tag").count());
                 prop_assert_eq!(selection.member.iter().count(), query.matches("member").count());

@@ -8,12 +8,10 @@ use crate::agent::protocol::reachability::Reachability;
 
 impl Exchange {
     pub(super) async fn test_reachability(self) -> Result<Response, Failure> {
-        self.query.finish()?;
         Ok(json(&self.service.reachability().await?))
     }
 
     pub(super) fn latest_reachability(self) -> Result<Response, Failure> {
-        self.query.finish()?;
         let untested = || {
             Failure::new(
                 StatusCode::NOT_FOUND,

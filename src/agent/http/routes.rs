@@ -1,5 +1,5 @@
-//! The routing table: each path, its methods, and the access that it requires. `openapi.json`
-//! documents every route.
+//! The routing table: each path, its methods, its parameters, and the access that it requires.
+//! `openapi.json` documents every route.
 
 use hyper::Method;
 
@@ -7,6 +7,12 @@ use super::guard::Access;
 
 /// The methods of a path that only reads.
 const READ: &str = "GET, HEAD";
+
+/// The parameters of a delivery requirement.
+const REQUIREMENT: &[&str] = &["all", "at_least", "share", "tag", "trust_list", "within_ms"];
+
+/// The parameters that select the members to ask.
+const SELECTION: &[&str] = &["all", "member", "refuse_stale", "tag", "within_ms"];
 
 /// The routes by the first segment of their path. A segment that ends with a slash is followed by a
 /// name.
@@ -91,6 +97,33 @@ impl Route {
             Self::Reachability => "GET, HEAD, POST",
             Self::Respond => "GET",
             _ => READ,
+        }
+    }
+
+    /// The names of the URL parameters that a request may have. Any other parameter is refused
+    /// before the route's handler runs.
+    pub(super) fn parameters(self, method: &Method) -> Vec<&'static str> {
+        match (self, method) {
+            (Self::Members, &Method::DELETE) => vec!["failed", "force"],
+            (Self::Members, _) => vec!["refuse_stale", "state", "tag"],
+            (Self::Owners, _) => vec!["count", "placement", "refuse_stale"],
+            (Self::Messages, _) => [REQUIREMENT, &["doubt", "processed"]].concat(),
+            (Self::Key, &Method::PUT) => [REQUIREMENT, &["ephemeral", "stored", "ttl_ms"]].concat(),
+            (Self::Key, &Method::DELETE) | (Self::Import, _) => [REQUIREMENT, &["stored"]].concat(),
+            (Self::Key, _) => vec!["refuse_stale"],
+            (Self::List, &Method::DELETE) => {
+                [REQUIREMENT, &["everything", "prefix", "stored"]].concat()
+            }
+            (Self::List, _) => vec!["after", "limit", "prefix", "preview", "refuse_stale"],
+            (Self::Watch, _) => vec!["freshness", "prefix", "refuse_stale"],
+            (Self::Export, _) => vec!["allow_stale", "prefix", "refuse_stale"],
+            (Self::Publish, _) => [REQUIREMENT, &["skip_lagging"]].concat(),
+            (Self::Subscribe, _) => vec!["drop_oldest"],
+            (Self::Query, _) => SELECTION.into(),
+            (Self::Respond, _) => vec!["take_over"],
+            (Self::Reply, _) => vec!["error"],
+            (Self::Stats, _) => [SELECTION, &["by"]].concat(),
+            _ => Vec::new(),
         }
     }
 

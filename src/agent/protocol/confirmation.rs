@@ -15,14 +15,11 @@ use super::status::State;
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
 use crate::cluster::topics::Publish;
-use crate::cluster::{Capability, Cluster, Recipients, Requirement, SendError, ServiceError};
+use crate::cluster::{Cluster, Recipients, Requirement, SendError, ServiceError};
 use crate::node::Sent;
 use crate::reach::{DeliveryRequirement, Millionths, Outcome, Reach};
 
 /// The delivery requirement of a message or a write.
-///
-/// Early 0.1.0 nodes reject the fields that were added later. Those fields are therefore serialised
-/// only if they are set.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
@@ -37,19 +34,18 @@ pub struct Confirmation {
     #[serde(default)]
     pub tags: BTreeMap<String, String>,
     /// Whether failed members are recipients, too.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub all: bool,
     /// The number of members that must have the message or write. Replaces the share.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<NonZeroU32>,
     /// Whether the applications must have processed the message.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub processed: bool,
     /// Whether the members must have stored the write.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub stored: bool,
     /// Whether to send even if the node's member list may be incomplete.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub trust_list: bool,
 }
 
@@ -84,9 +80,7 @@ impl Confirmation {
             .await
             .map_err(|error| self.explain(cluster, error, "the message was not sent"))?;
         let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
-        let unsupported =
-            if self.processed { self.lacking(cluster, Capability::Processing) } else { Vec::new() };
-        Ok((Proof { processed: self.processed, unsupported, ..proof }, outcome))
+        Ok((Proof { processed: self.processed, ..proof }, outcome))
     }
 
     /// Publishes a message, and waits for the outcome. If the topic has no subscriber, the outcome
@@ -113,8 +107,7 @@ impl Confirmation {
             }
             Err(error) => return Err(error.to_string()),
         };
-        let unsupported = self.lacking(cluster, Capability::Topics);
-        Ok(Proof { unsupported, ..Proof::at(cluster, None, &outcome, begun.elapsed(), failed) })
+        Ok(Proof::at(cluster, None, &outcome, begun.elapsed(), failed))
     }
 
     /// Rejects options that apply only to messages.
@@ -144,15 +137,13 @@ impl Confirmation {
         let failed = requirement.recipients.excluded(&cluster.members());
         let outcome = confirming.await;
         let time = begun.elapsed();
-        let unsupported = self.lacking(cluster, Capability::Map);
         // Normally `Missed` is reported only at the timeout. An earlier `Missed` means that some
-        // members can never confirm: they either do not support the map, or cannot store it.
+        // members can never confirm, because they cannot store the map.
         let is_missed_early = matches!(outcome, Outcome::Missed(_)) && time < self.wanted().within;
         Ok(Proof {
             stored: self.stored,
-            no_data_dir: self.stored && is_missed_early && unsupported.is_empty(),
+            no_data_dir: self.stored && is_missed_early,
             store_error: self.stored.then(|| cluster.map().status().store_error).flatten(),
-            unsupported,
             ..Proof::at(cluster, None, &outcome, time, failed)
         })
     }
@@ -173,18 +164,6 @@ impl Confirmation {
             error => self.explain(cluster, error, REFUSED),
         };
         format!("{REFUSED}: {reason}")
-    }
-
-    /// Lists the live recipients whose version of rumormill does not support `service`.
-    fn lacking(&self, cluster: &Cluster, service: Capability) -> Vec<String> {
-        let mut members = cluster.members();
-        members
-            .retain(|it| self.tags.iter().all(|(key, value)| it.tag_or_zone(key) == Some(value)));
-        members
-            .iter()
-            .filter(|it| it.is_live() && it.lacks(service))
-            .map(ToString::to_string)
-            .collect()
     }
 
     fn requirement(&self) -> Requirement {
@@ -237,7 +216,6 @@ pub struct Proof {
     pub of: u32,
     /// The number of members that were left out of the recipients, because they were listed as
     /// failed at the time of sending.
-    #[serde(default)]
     pub failed: u32,
     /// Whether `have` counts the members that have processed the message.
     #[serde(default, skip_serializing_if = "Not::not")]
@@ -258,13 +236,8 @@ pub struct Proof {
     /// The members whose acknowledgement was requested and is missing.
     pub silent: Vec<String>,
     /// If the requirement was missed, the states of the `silent` members that the node still knows.
-    /// Releases up to 0.1.4 do not send this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub states: Option<BTreeMap<String, State>>,
-    /// The members whose version of rumormill does not support the operation. They are not counted
-    /// in `have`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unsupported: Vec<String>,
 }
 
 /// Whether a delivery requirement was met, is still undecided (`Open`), or was missed.
@@ -349,7 +322,6 @@ impl Proof {
             seconds: time.as_secs_f64(),
             silent,
             states: None,
-            unsupported: Vec::new(),
         }
     }
 }

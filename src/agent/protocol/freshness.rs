@@ -26,7 +26,7 @@ pub struct MapMark {
 }
 
 impl MapMark {
-    /// Explains why `synchronized` is false. Nodes of earlier releases do not report the cause.
+    /// Explains why `synchronized` is false. The cause is unknown if it has ended during the read.
     pub fn reason(&self) -> &str {
         self.stale
             .as_ref()

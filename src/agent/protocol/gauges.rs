@@ -74,11 +74,7 @@ impl Stats {
         Self {
             total: Summary::new(stats.total),
             groups: stats.groups.into_iter().map(group).collect(),
-            silent: stats
-                .silent
-                .iter()
-                .map(|it| Named::asked(it, crate::cluster::Capability::Statistics))
-                .collect(),
+            silent: stats.silent.iter().map(Named::from).collect(),
             failed,
             started: stats.started.as_millis() as u64,
             seconds: stats.age.as_secs_f64(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::freshness::Staleness;
 use crate::cluster::{self, KeyList, KeyUsage, Member};
 use crate::node::KeyId;
-use crate::node::rotation::Progress;
+use crate::protocols::key_rotation::Progress;
 
 /// The keys of all members.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

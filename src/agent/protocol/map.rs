@@ -8,7 +8,6 @@ mod entry;
 pub mod import;
 
 use std::num::NonZeroU64;
-use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +22,7 @@ pub use entry::Entry;
 pub struct Get {
     pub key: String,
     /// Whether to fail instead of giving an answer that may be stale.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub refuse_stale: bool,
 }
 
@@ -33,7 +32,6 @@ pub struct Get {
 pub struct Prefix {
     pub prefix: String,
     /// Whether to fail instead of giving an answer that may be stale.
-    #[serde(default, skip_serializing_if = "Not::not")]
     pub refuse_stale: bool,
 }
 
@@ -43,11 +41,9 @@ pub struct Prefix {
 pub struct Watch {
     pub prefix: String,
     /// Whether to add the events `start_of_snapshot`, `stale` and `fresh`.
-    #[serde(skip_serializing_if = "Not::not")]
     pub freshness: bool,
     /// If set, the request fails if the map is stale. If the map becomes stale later, the watch
     /// ends with a `stale` event.
-    #[serde(skip_serializing_if = "Not::not")]
     pub refuse_stale: bool,
 }
 
@@ -58,14 +54,12 @@ pub struct Put {
     #[serde(flatten)]
     pub entry: Entry,
     /// Whether the value disappears when the node fails, leaves or restarts.
-    #[serde(default, skip_serializing_if = "Not::not")]
+    #[serde(default)]
     pub ephemeral: bool,
     /// The time to live, which implies `ephemeral`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<NonZeroU64>,
     /// The delivery requirement. If `None`, the node answers as soon as it has applied the write
     /// locally.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<Confirmation>,
 }
 
@@ -74,7 +68,6 @@ pub struct Put {
 #[serde(deny_unknown_fields)]
 pub struct Delete {
     pub key: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<Confirmation>,
 }
 
@@ -85,9 +78,7 @@ pub struct DeletePrefix {
     pub prefix: String,
     /// Whether to delete all keys. Without this flag an empty prefix is refused, because it may
     /// come from an unset shell variable.
-    #[serde(skip_serializing_if = "Not::not")]
     pub everything: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub wanted: Option<Confirmation>,
 }
 
@@ -111,7 +102,6 @@ pub struct Import {
     pub entries: Vec<Entry>,
     /// The delivery requirement. Confirming this import also confirms all earlier writes of the
     /// node.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<Confirmation>,
 }
 

@@ -20,7 +20,7 @@ pub struct Locate {
     /// The maximum number of owners to return. The default is 1.
     pub count: Option<NonZero<u8>>,
     /// Whether to fail instead of giving an answer that may be stale.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub refuse_stale: bool,
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::data::Data;
 use super::freshness::Staleness;
 use super::selection::{Named, Selection};
-use crate::cluster::{Capability, queries};
+use crate::cluster::queries;
 
 /// Asks members to run their handler of this name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ impl From<queries::Reply> for Reply {
             queries::Answer::NoHandler => Answer::NoHandler,
             _ => Answer::Silent,
         };
-        Self { from: Named::asked(&reply.from, Capability::Queries), answer }
+        Self { from: Named::from(&reply.from), answer }
     }
 }
 
@@ -89,7 +89,7 @@ mod tests {
             let read = serde_json::from_str(&request(bytes.clone()))?;
             prop_assert!(matches!(read, Request::Query(query) if query.payload.0 == bytes));
 
-            let from = Named { peer: "127.0.0.1:1#2".into(), name: String::new(), unsupported: false };
+            let from = Named { peer: "127.0.0.1:1#2".into(), name: String::new() };
             let answer = Answer::Value(Data(bytes.into()));
             let written = line(&Progress::Reply(Reply { from, answer: answer.clone() }));
             let read = serde_json::from_str(&written)?;

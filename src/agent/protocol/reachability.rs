@@ -35,10 +35,8 @@ pub struct Reachability {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
     /// The members that the node remembers, although they are not on its member list.
-    #[serde(default)]
     pub absent: Vec<Named>,
     /// The seeds that have not answered, and are no known members.
-    #[serde(default)]
     pub silent_seeds: Vec<SocketAddr>,
 }
 
@@ -78,14 +76,14 @@ pub struct Link {
 pub struct Untested {
     #[serde(flatten)]
     pub member: Named,
-    /// `silent`, `failed`, `busy` or `earlier_release`.
+    /// `silent`, `failed` or `busy`.
     pub reason: String,
 }
 
 /// Each reason why a member has no result, with its name.
-const REASONS: [(reachability::Untested, &str); 4] = {
-    use reachability::Untested::{Busy, Failed, Silent, Unsupported};
-    [(Silent, "silent"), (Failed, "failed"), (Busy, "busy"), (Unsupported, "earlier_release")]
+const REASONS: [(reachability::Untested, &str); 3] = {
+    use reachability::Untested::{Busy, Failed, Silent};
+    [(Silent, "silent"), (Failed, "failed"), (Busy, "busy")]
 };
 
 impl From<&reachability::Reachability> for Reachability {

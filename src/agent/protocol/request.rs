@@ -91,7 +91,7 @@ pub struct Nothing {}
 #[serde(deny_unknown_fields)]
 pub struct Read {
     /// Whether to fail instead of giving an answer that may be stale.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub refuse_stale: bool,
 }
 
@@ -186,6 +186,7 @@ mod tests {
     use std::time::Duration;
 
     use proptest::prelude::*;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -232,6 +233,56 @@ mod tests {
             let short = &line.as_bytes()[..line.len() - cut];
             prop_assert!(serde_json::from_slice::<Request>(short).is_err());
         }
+    }
+
+    /// One request of each kind, with each object that it can contain.
+    fn requests() -> Value {
+        let wanted = json!({"share": 1, "within_ms": 1});
+        let entry = json!({"key": "a", "text": "b"});
+        json!({
+            "members": {},
+            "status": {},
+            "events": {},
+            "send": {"text": "a", "wanted": wanted},
+            "keys": {},
+            "rotate": {},
+            "forget": {"member": "a"},
+            "forget_failed": {},
+            "get": {"key": "a"},
+            "put": {"key": "a", "text": "b", "wanted": wanted},
+            "delete": {"key": "a", "wanted": wanted},
+            "delete_prefix": {"prefix": "a", "wanted": wanted},
+            "import": {"entries": [entry], "wanted": wanted},
+            "list": {},
+            "watch": {},
+            "publish": {"topic": "a", "messages": [{"text": "b", "wanted": wanted}]},
+            "subscribe": {"pattern": "a"},
+            "query": {"name": "a", "text": "b", "all": true},
+            "stats": {"name": "a", "all": true},
+            "tags": {},
+            "gauges": {},
+            "owners": {"key": "a"},
+            "reachability": {},
+        })
+    }
+
+    #[test]
+    fn an_unknown_field_is_refused_in_each_object_of_each_request() -> Result<()> {
+        let parse = |line: &str| serde_json::from_str::<Request>(line);
+        let kinds = parse(r#"{"stop":{}}"#).expect_err("no such request").to_string();
+        let (_, kinds) = kinds.split_once("expected one of").ok_or("no list of requests")?;
+        let requests = requests();
+        for kind in kinds.split('`').skip(1).step_by(2) {
+            let line = json!({kind: requests[kind]}).to_string();
+            parse(&line).map_err(|error| format!("{line}: {error}"))?;
+            for (end, _) in line.match_indices('}') {
+                let (before, after) = line.split_at(end);
+                let comma = if before.ends_with('{') { "" } else { "," };
+                let misspelt = format!(r#"{before}{comma}"at-least":9{after}"#);
+                assert!(parse(&misspelt).is_err(), "{misspelt}");
+            }
+        }
+        Ok(())
     }
 
     #[test]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
 use super::text::printable;
-use crate::cluster::{self, Capability, Recipients, SendError, ServiceError};
+use crate::cluster::{self, Recipients, SendError, ServiceError};
 
 /// Which members to ask, and how long to wait for them. By default, all live members are asked.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -23,7 +23,6 @@ pub struct Selection {
     /// The time limit in milliseconds. `None` selects the default.
     pub within_ms: Option<u64>,
     /// Whether to fail instead of giving an answer that may be stale.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refuse_stale: bool,
 }
 
@@ -34,16 +33,6 @@ pub struct Named {
     pub peer: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// Whether the member runs a release that does not support the request.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unsupported: bool,
-}
-
-impl Named {
-    /// Converts a member, and records whether its release lacks `service`.
-    pub fn asked(member: &cluster::Member, service: Capability) -> Self {
-        Self { unsupported: member.lacks(service), ..member.into() }
-    }
 }
 
 impl Selection {
@@ -75,7 +64,7 @@ impl Selection {
 
 impl From<&cluster::Member> for Named {
     fn from(member: &cluster::Member) -> Self {
-        Self { peer: member.id().to_string(), name: member.name().into(), unsupported: false }
+        Self { peer: member.id().to_string(), name: member.name().into() }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::cluster::hosting::{Exclusion, ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
 use crate::cluster::reachability::Incomplete;
 use crate::cluster::{self, MemberState, NotReady};
-use crate::node::Counters;
+use crate::driver::Counters;
 
 /// Unix time in milliseconds.
 pub fn now() -> u64 {
@@ -295,9 +295,7 @@ impl Member {
             tags: member.tags().map(|(key, value)| (key.into(), value.into())).collect(),
             zone: member.zone().map(Into::into),
             release: member.release().map(Into::into),
-            capabilities: member
-                .capabilities()
-                .map(|all| all.iter().map(ToString::to_string).collect()),
+            capabilities: member.capabilities().map(|all| all.map(Into::into).collect()),
             changed: member.changed().as_millis() as u64,
             links: links.unwrap_or_default(),
             rtt_ms: None,
@@ -486,13 +484,10 @@ pub struct Totals {
     /// Messages of other nodes that this node lost.
     pub missed: u64,
     /// Messages that the node skipped because they were sent before it started.
-    #[serde(default)]
     pub skipped: u64,
     /// Bytes sent to members in other zones.
-    #[serde(default)]
     pub cross_zone_bytes: u64,
     /// Datagrams above `max_datagram` that were sent, including MTU probes.
-    #[serde(default)]
     pub large_datagrams: u64,
     /// Message segments rejected for lack of capacity.
     pub turned_away: u64,
@@ -500,23 +495,17 @@ pub struct Totals {
     /// Messages lost during such an absence may not be counted in `missed`.
     pub separations: u64,
     /// Datagrams accepted in plaintext although the node has a key.
-    #[serde(default)]
     pub plaintext: u64,
     /// Outgoing frames and chunks that were dropped because the receiving peer was far behind or
     /// had stopped answering.
-    #[serde(default)]
     pub dropped_frames: u64,
     /// Packets that the paths have retransmitted.
-    #[serde(default)]
     pub retransmissions: u64,
     /// How often a path has reduced its congestion window.
-    #[serde(default)]
     pub congestion_events: u64,
     /// Probes of the failure detector.
-    #[serde(default)]
     pub probes: u64,
     /// Probes that their target has not answered directly.
-    #[serde(default)]
     pub unanswered_probes: u64,
     /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,

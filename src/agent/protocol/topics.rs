@@ -18,7 +18,7 @@ pub struct Publish {
     pub messages: Vec<Payload>,
     /// If set, a subscriber that falls too far behind misses messages. Otherwise the publisher
     /// waits for that subscriber.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub skip_lagging: bool,
 }
 
@@ -47,7 +47,7 @@ pub struct Subscribe {
     pub pattern: String,
     /// What happens when this client reads too slowly. If set, the node drops the oldest unread
     /// messages. Otherwise the publishers wait.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub drop_oldest: bool,
 }
 

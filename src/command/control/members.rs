@@ -1,6 +1,5 @@
 //! `rumormill members`: the member list of a running node.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use anyhow::{Result, ensure};
@@ -77,7 +76,6 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         return forget(&mut node, member.as_deref(), *force, output).await;
     }
     let mut members = list(&mut node, arguments.freshness).await?;
-    let capabilities = members.iter().flat_map(|it| it.capabilities.clone()).flatten().collect();
     members.retain(|member| tags.iter().all(|(key, value)| member.tag_or_zone(key) == Some(value)));
     members.sort_by_cached_key(|member| address(member).parse::<SocketAddr>().ok());
     if members.is_empty() {
@@ -94,7 +92,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
     if !arguments.json {
         let own = node.node.to_string();
         for (member, columns) in members.iter().zip(columns(&members, now())) {
-            output.say(line(member, columns, &own, &capabilities).trim_end());
+            output.say(line(member, columns, &own).trim_end());
         }
     }
     output.document(&members)?;
@@ -159,9 +157,8 @@ fn columns(members: &[Member], now: u64) -> Vec<String> {
     members.iter().map(row).collect()
 }
 
-/// Appends a member's details to `line`. `own` is the address of the local node. `capabilities`
-/// holds all capabilities found in the cluster; the line lists any that this member lacks.
-fn line(member: &Member, mut line: String, own: &str, capabilities: &BTreeSet<String>) -> String {
+/// Appends a member's details to `line`. `own` is the address of the local node.
+fn line(member: &Member, mut line: String, own: &str) -> String {
     let Member { name, tags, .. } = member;
     if !name.is_empty() {
         line += &format!("  {}", printable(name));
@@ -174,12 +171,6 @@ fn line(member: &Member, mut line: String, own: &str, capabilities: &BTreeSet<St
     }
     if let Some(release) = &member.release {
         line += &format!("  v{}", printable(release));
-    }
-    let lacks =
-        |name: &&String| member.capabilities.as_ref().is_some_and(|has| !has.contains(name));
-    let lacking = Vec::from_iter(capabilities.iter().filter(lacks).map(String::as_str));
-    if !lacking.is_empty() {
-        line += &format!("  (earlier release; lacks {})", lacking.join(", "));
     }
     if member.indirect {
         line += "  (reachable only through other members)";
@@ -236,12 +227,12 @@ mod tests {
         };
         let older = Member { peer: "127.0.0.100:7101#1".into(), changed: 0, ..member.clone() };
         let columns = columns(&[member.clone(), older], 10_000).remove(0);
-        let line = line(&member, columns, "127.0.0.1:7102", &["map".into()].into());
+        let line = line(&member, columns, "127.0.0.1:7102");
         assert!(
             line.starts_with("127.0.0.1:7101    failed     for 0 s   a\u{fffd}[2J  role="),
             "{line}"
         );
-        assert!(line.ends_with("lacks map)  rtt 0.25 ms"), "{line}");
+        assert!(line.ends_with("  rtt 0.25 ms"), "{line}");
         assert!(!line.chars().any(char::is_control));
     }
 

@@ -43,16 +43,11 @@ pub(crate) struct Arguments {
 #[derive(Deserialize)]
 struct Shown {
     cluster: String,
-    #[serde(default)]
     peer: String,
     started: u64,
-    /// `None` if the node runs an earlier release, which does not report encryption.
-    encrypted: Option<bool>,
-    #[serde(default)]
+    encrypted: bool,
     accepts_plaintext: bool,
-    #[serde(default)]
     without_forward_secrecy: Vec<Member>,
-    #[serde(default)]
     certificates: Certificates,
     crl_warning: Option<String>,
     ready: bool,
@@ -61,24 +56,16 @@ struct Shown {
     incomplete: Option<String>,
     cut_off: Option<String>,
     stale: Option<Staleness>,
-    #[serde(default)]
     loses_probes: bool,
     members: Vec<Member>,
-    #[serde(default)]
     absent: Vec<Member>,
     totals: Totals,
-    #[serde(default)]
     confirmations: ConfirmationCounts,
     connections: Option<Connections>,
-    /// `None` if the node runs an earlier release, which has no map.
-    map: Option<Map>,
-    #[serde(default)]
+    map: Map,
     gauges: BTreeMap<String, f64>,
-    #[serde(default)]
     services: Services,
-    #[serde(default)]
     placements: BTreeMap<String, Placement>,
-    #[serde(default)]
     protocols: BTreeMap<String, Protocol>,
 }
 
@@ -89,12 +76,10 @@ struct Map {
     bytes: u64,
     capacity: u64,
     synchronized: bool,
-    #[serde(default)]
     lagging: bool,
     full: bool,
     durable: bool,
     store_error: Option<String>,
-    #[serde(default)]
     commit_overdue: bool,
 }
 
@@ -122,12 +107,9 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         let since = duration(now().saturating_sub(shown.started));
         let address = node.node;
         let cluster = printable(&shown.cluster);
-        let secrecy = match shown.encrypted {
-            Some(true) => "; encrypted",
-            Some(false) => "; not encrypted",
-            None => "",
-        };
-        output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
+        let secrecy = if shown.encrypted { "encrypted" } else { "not encrypted" };
+        output
+            .say(format_args!("{address} in `{cluster}`: {state}; started {since} ago; {secrecy}"));
         if let Some(reason) = &shown.reason {
             output.say(format_args!("reason: {reason}"));
         } else if let Some(obstacle) = shown.obstacle {
@@ -148,7 +130,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say("warning: this node loses many of its probes; check its host and network, or run `rumormill reachability`");
         }
         if shown.accepts_plaintext {
-            let next = if shown.encrypted == Some(true) { "require" } else { "prefer" };
+            let next = if shown.encrypted { "require" } else { "prefer" };
             output.say(format_args!(
                 "warning: the node still accepts plain datagrams ({} so far); when all nodes are at this stage, set \
                  --encryption {next}",
@@ -167,7 +149,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         zones(&shown).into_iter().for_each(|line| output.say(line));
         absent(&shown).for_each(|line| output.say(line));
         if !shown.without_forward_secrecy.is_empty() {
-            let advice = "upgrade them, with --forward-secrecy prefer";
+            let advice = "restart them with --forward-secrecy prefer";
             output.say(format_args!(
                 "without forward secrecy: {}; {advice}",
                 named(&shown.without_forward_secrecy)
@@ -184,9 +166,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
         output.say(format_args!("messages: {}", messages(&shown.totals)));
         confirmations(shown.confirmations).into_iter().for_each(|line| output.say(line));
-        if let Some(status) = &shown.map {
-            output.say(format_args!("map: {}", map(status)));
-        }
+        output.say(format_args!("map: {}", map(&shown.map)));
         services(&shown.services, &shown.gauges).into_iter().for_each(|line| output.say(line));
         for (name, it) in &shown.placements {
             placement::lines(name, it).iter().for_each(|line| output.say(printable(line)));

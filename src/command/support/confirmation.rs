@@ -35,10 +35,9 @@ pub(crate) fn describe(proof: &Proof) -> impl fmt::Display {
             Kind::Missed if proof.no_data_dir => {
                 write!(f, ", and too many others run without --data-dir; silent: {silent}")?;
             }
-            Kind::Missed if !proof.unsupported.is_empty() => write!(f, "; silent: {silent}")?,
             Kind::Missed => write!(f, "; silent: {silent}{}", explain_miss(proof))?,
         }
-        write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))?;
+        write!(f, "{}", uncounted(proof.failed))?;
         match &proof.store_error {
             Some(cause) => write!(f, "; this node cannot store the map: {}", printable(cause)),
             None => Ok(()),
@@ -107,15 +106,6 @@ pub(crate) fn some_of(names: &[String]) -> String {
         (first, rest) => {
             format!("{} and {}", first.join(", "), counted(rest.len(), "other", "others"))
         }
-    }
-}
-
-/// Formats a clause that names the members whose release does not support the operation. Returns an
-/// empty string if there are none.
-pub(crate) fn unsupported(names: &[String]) -> String {
-    match names {
-        [] => String::new(),
-        names => format!("; not supported by the release of {}", some_of(names)),
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::{env, io};
 
 use anyhow::{Context, Error, Result, anyhow};
-use rumormill::node::{KeyFileError, KeyRing};
+use rumormill::node::{KeyFileError, KeyRing, read_key_file};
 
 /// The environment variable that contains the keys if no file is named.
 const VARIABLE: &str = "RUMORMILL_KEY";
@@ -12,7 +12,7 @@ const VARIABLE: &str = "RUMORMILL_KEY";
 /// The keys in this file, or else in the environment variable. Without either, nothing is encrypted.
 pub(crate) fn load(file: Option<&Path>) -> Result<Option<KeyRing>> {
     if let Some(file) = file {
-        return KeyRing::read(file).map(Some).map_err(advise);
+        return read_key_file(file).map(Some).map_err(advise);
     }
     let Some(text) = env::var_os(VARIABLE) else { return Ok(None) };
     let text = text.into_string().map_err(|_| anyhow!("{VARIABLE} is not valid UTF-8"))?;

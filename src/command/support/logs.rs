@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use tracing::Level;
-use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::filter::{LevelFilter, Targets, filter_fn};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{fmt, registry, reload};
 
@@ -52,15 +52,14 @@ pub(crate) fn begin() -> Result<()> {
 /// - With a `form`, the command's own diagnostics go through the log. Without one, log lines are
 ///   plain text.
 /// - `filter` overrides the environment's filter. Without a valid filter, the level is `usual`.
-/// - The `muted` targets are never logged.
+/// - Events with a `muted` name are never logged.
 pub(crate) fn begin_with(
     form: Option<Form>,
     filter: Option<Targets>,
     usual: LevelFilter,
     muted: &'static [&str],
 ) -> Result<()> {
-    let mute =
-        |filter: Targets| filter.with_targets(muted.iter().map(|&it| (it, LevelFilter::OFF)));
+    let mute = filter_fn(|event| !muted.contains(&event.name()));
     let wanted = filter.map_or_else(of_environment, |filter| Ok(Some(filter)));
     let log = fmt::layer().with_writer(|| StderrWriter).log_internal_errors(false);
     let log = match form {
@@ -69,9 +68,9 @@ pub(crate) fn begin_with(
         None => log.without_time().with_level(false).with_target(false).boxed(),
     };
     let valid = wanted.as_ref().ok().cloned().flatten();
-    let (filter, handle) = reload::Layer::new(mute(valid.unwrap_or_else(|| all_from(usual))));
-    registry().with(log).with(filter).init();
-    CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(mute(filter))));
+    let (filter, handle) = reload::Layer::new(valid.unwrap_or_else(|| all_from(usual)));
+    registry().with(log).with(filter).with(mute).init();
+    CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(filter)));
     form.map(|_| INCLUDES_ALL.get_or_init(|| ()));
     wanted.map(drop)
 }

@@ -4,18 +4,16 @@
 use rumormill::SocketPeer;
 use rumormill::cluster::MACHINE;
 use rumormill::protocols::periodic_gossip::PeriodicGossip;
-use rumormill::stacks::broadcast::Broadcast;
-use rumormill::stacks::member::Member;
 use rumormill::stacks::standard::Standard;
 use rumormill::trace::{ReplayError, Replayed, Title, replay};
+use rumormill::unstable::former_stacks::broadcast::Broadcast;
+use rumormill::unstable::former_stacks::member::Member;
 
 /// Periodic gossip alone, on sockets.
 pub(crate) const PERIODIC_GOSSIP: &str = "socket/periodic-gossip";
 
-/// The older `Broadcast` stack, kept for compatibility.
-pub(crate) const BROADCAST: &str = "socket/broadcast";
-
-/// The older `Member` stack, kept for compatibility.
+/// Two stacks that occur only in stored traces.
+const BROADCAST: &str = "socket/broadcast";
 const MEMBER: &str = "socket/member";
 
 /// Replays a trace that was recorded on sockets or by a model-checking suite. Returns `None` if

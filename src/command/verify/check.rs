@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use self::report::HtmlReport;
 use super::common::bounds::{Bounds, ProgressLine, incomplete};
-use super::common::verdicts::{distinct_bugs, say, shown_properties};
+use super::common::verdicts::{distinct_bugs, say};
 use crate::command::Outcome;
 use crate::command::support::confirmation::some_of;
 use crate::command::support::numbers::{count, rounded};
@@ -74,20 +74,12 @@ pub(super) struct Incomplete {
     pub(super) incomplete: String,
 }
 
-/// The report on a suite, with the [assumptions](Suite::assumptions) on which it rests.
-#[derive(Serialize)]
-pub(super) struct WithAssumptions<R> {
-    #[serde(flatten)]
-    pub(super) report: R,
-    pub(super) assumptions: Vec<String>,
-}
-
 /// An entry of the JSON output. `Report` and `Incomplete` are results of suites. `Figure` occurs
 /// only with `--as-printed`, and compares a value from the paper's formulas with the exact value.
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Entry {
-    Report(WithAssumptions<Box<Report>>),
+    Report(Box<Report>),
     Incomplete(Incomplete),
     Figure(Figure),
 }
@@ -95,7 +87,7 @@ enum Entry {
 impl Entry {
     fn report(&self) -> Option<&Report> {
         match self {
-            Self::Report(entry) => Some(&entry.report),
+            Self::Report(report) => Some(report),
             Self::Incomplete(_) | Self::Figure(_) => None,
         }
     }
@@ -128,9 +120,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut html_report = arguments.report.as_deref().map(HtmlReport::begin).transpose()?;
     let mut entries = Vec::new();
     for suite in &suites {
-        let assumptions =
-            suite.assumptions().with_context(|| format!("cannot build {}", suite.name))?;
-        heading(output, suite, &assumptions);
+        heading(output, suite)?;
         let limits = arguments.bounds.limits();
         let mut watch = ProgressLine::begin(format!("checking {}", suite.name));
         let report = suite.run(limits, &mut |progress| watch.see(progress));
@@ -157,7 +147,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
         if let Some(html_report) = &mut html_report {
             html_report.add(suite, &report, limits)?;
         }
-        entries.push(Entry::Report(WithAssumptions { report: Box::new(report), assumptions }));
+        entries.push(Entry::Report(Box::new(report)));
     }
     summarize(output, &entries);
     let all_is_as_printed = arguments.as_printed && arguments.suites.is_empty();
@@ -240,17 +230,20 @@ fn list(output: Output, suites: &[Suite]) -> Result<Outcome> {
 }
 
 /// Prints which suite is about to run, and what it assumes.
-pub(super) fn heading(output: Output, suite: &Suite, assumptions: &[String]) {
+pub(super) fn heading(output: Output, suite: &Suite) -> Result<()> {
+    let assumptions =
+        suite.assumptions().with_context(|| format!("cannot build {}", suite.name))?;
     output.say(format_args!("{}: {}", suite.name, suite.about));
     for assumption in assumptions {
         output.say(format_args!("  assumption: {assumption}"));
     }
+    Ok(())
 }
 
 fn summarize(output: Output, entries: &[Entry]) {
     let reports: Vec<_> = entries.iter().filter_map(Entry::report).collect();
     let held = reports.iter().filter(|report| report.holds()).count();
-    let properties = reports.iter().flat_map(|report| shown_properties(report)).count();
+    let properties = reports.iter().map(|report| report.properties.len()).sum::<usize>();
     let (caught, bugs) = distinct_bugs(&reports);
     output.say(format_args!(
         "\n{held} of {} suites hold: {properties} properties in {} states; {caught} of {bugs} seeded bugs caught",

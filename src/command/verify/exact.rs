@@ -10,7 +10,7 @@ use rumormill::models::exact::{Answer, Effort, Extremes, Sampled};
 use rumormill::suites::{ExactReport, Format, Goal, IMPLAUSIBLE, Questions, Sampling, Suite};
 use serde::Serialize;
 
-use super::check::{Incomplete, WithAssumptions, find_suites, heading};
+use super::check::{Incomplete, find_suites, heading};
 use super::common::bounds::{Bounds, ProgressLine, incomplete};
 use super::common::figure::{Figure, figure};
 use crate::command::Outcome;
@@ -69,7 +69,7 @@ enum ExportFormat {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Entry {
-    Report(WithAssumptions<ExactReport>),
+    Report(ExactReport),
     Incomplete(Incomplete),
 }
 
@@ -78,13 +78,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
     exit_on_signal(output)?;
     let mut entries = Vec::new();
     for suite in &find_suites(&arguments.suites)? {
-        let assumptions =
-            suite.assumptions().with_context(|| format!("cannot build {}", suite.name))?;
-        heading(output, suite, &assumptions);
+        heading(output, suite)?;
         let entry = match ask(arguments, suite)? {
             Ok(report) => {
                 say(output, &report);
-                Entry::Report(WithAssumptions { report, assumptions })
+                Entry::Report(report)
             }
             Err(why) => {
                 output.say(format_args!("  {why}"));
@@ -94,8 +92,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
         entries.push(entry);
     }
     output.document(&entries)?;
-    let complete = |entry: &Entry| matches!(entry, Entry::Report(it) if it.report.is_complete());
-    let refuted = |entry: &Entry| matches!(entry, Entry::Report(it) if !it.report.is_plausible());
+    let complete = |entry: &Entry| matches!(entry, Entry::Report(it) if it.is_complete());
+    let refuted = |entry: &Entry| matches!(entry, Entry::Report(it) if !it.is_plausible());
     Ok(match (entries.iter().any(refuted), entries.iter().all(complete)) {
         (true, _) => Outcome::Fails,
         (false, true) => Outcome::Success,

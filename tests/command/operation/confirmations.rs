@@ -132,7 +132,7 @@ fn a_restarted_seed_waits_for_its_members() {
 fn a_cluster_of_one_confirms_after_its_start_or_if_that_is_expected() {
     let nodes = Nodes::of("lone-node");
     let start = |flags: &[&str]| {
-        let mut node = nodes.start(&[&["run", "--upkeep-ms", "60000"], flags].concat());
+        let mut node = nodes.start(&[&["run", "--probe-interval", "60s"], flags].concat());
         (address(&mut node), node)
     };
     let ((young, _a), (expected, _b)) = (start(&[]), start(&["--expected-size", "1"]));

@@ -30,7 +30,15 @@ impl Nodes {
     /// Starts a node, and waits for its first synchronisation.
     fn replica(&self, arguments: &[&str]) -> Replica<'_> {
         // Failure detection is not under test, and the host may be busy.
-        let common = ["run", "--period-ms", "50", "--upkeep-ms", "500", "--expected-size", "1"];
+        let common = [
+            "run",
+            "--gossip-interval",
+            "50ms",
+            "--probe-interval",
+            "500ms",
+            "--expected-size",
+            "1",
+        ];
         let mut process = self.start(&[&common, arguments].concat());
         let at = crate::run::address(&mut process);
         self.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
@@ -171,7 +179,7 @@ fn a_write_that_cannot_be_made_is_refused_with_the_reason() {
 fn a_read_says_if_the_map_is_not_synchronised() {
     let nodes = Nodes::of("kv-unsynchronised");
     // This node counts as unsynchronised for six minutes, but has no peer to wait for.
-    let mut fresh = nodes.start(&["run", "--upkeep-ms", "60000"]);
+    let mut fresh = nodes.start(&["run", "--probe-interval", "60s"]);
     let at = crate::run::address(&mut fresh);
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let seed = silent.local_addr().expect("its address").to_string();

@@ -65,7 +65,8 @@ fn the_key_of_thirty_nodes_is_replaced_while_one_is_paused_and_no_line_is_lost()
     let old = key(&folder, "old.key");
     let file = |node: usize| folder.join(format!("{node}.key"));
     let start = |node: usize, others: &[&str]| {
-        let common = ["run", "--upkeep-ms", "200", "--period-ms", "100", "--key-file"];
+        let common =
+            ["run", "--probe-interval", "200ms", "--gossip-interval", "100ms", "--key-file"];
         let mut node = nodes.start(&[&common[..], &[text(&file(node))], others].concat());
         let at = address(&mut node);
         (node, at)
@@ -134,7 +135,7 @@ fn the_key_of_thirty_nodes_is_replaced_while_one_is_paused_and_no_line_is_lost()
 
 /// A node with the keys in its environment.
 fn start_with(nodes: &Nodes, keys: &str, others: &[&str]) -> (Running, String) {
-    let common = ["run", "--period-ms", "50", "--upkeep-ms", "50"];
+    let common = ["run", "--gossip-interval", "50ms", "--probe-interval", "50ms"];
     let mut command = command(&[&common[..], others].concat());
     command.env("RUMORMILL_SOCKETS", &nodes.sockets).env("RUMORMILL_KEY", keys);
     let mut node = Running::of(command);

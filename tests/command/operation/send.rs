@@ -14,8 +14,8 @@ fn the_members_that_have_a_message_are_counted_and_the_silent_ones_are_named() {
     let nodes = Nodes::of("proven-messages");
     // A crash is detected after 2.5 to 3 s, so that commands start before that on a busy host.
     let node = |flags: &[&str]| {
-        let mut node =
-            nodes.start(&[&["run", "--period-ms=50", "--upkeep-ms=500"], flags].concat());
+        let mut node = nodes
+            .start(&[&["run", "--gossip-interval=50ms", "--probe-interval=500ms"], flags].concat());
         let at = address(&mut node);
         (node, at)
     };
@@ -97,7 +97,7 @@ fn a_wish_that_cannot_be_met_is_refused_with_the_reason() {
     let (_node, at) = nodes.node(&[]);
     for (flags, reason) in [
         (&["--share", "2"][..], "at most 1"),
-        (&["--doubt", "-1"], "the error probability must be"),
+        (&["--error-probability", "-1"], "the error probability must be"),
         (&["--within", "10"], "such as 500ms"),
         (&["--tag", "role"], "such as role=web"),
         (&["--tag", "role=web"], "no live member has the tag role=web"),

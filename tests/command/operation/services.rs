@@ -15,8 +15,13 @@ use crate::process::{Finished, Running};
 use crate::run::address;
 
 /// Settings with long timeouts: failure detection is not under test, and the host may be busy.
-const SETTINGS: &str =
-    "period_ms = 50\nhot = 255\nupkeep_ms = 500\nexpected_size = 1\nlog_level = 'info'\n";
+const SETTINGS: &str = "\
+gossip_interval = '50ms'
+stall_timeout = '12750ms'
+probe_interval = '500ms'
+expected_size = 1
+log_level = 'info'
+";
 
 /// A node with a settings file.
 struct Agent<'a> {

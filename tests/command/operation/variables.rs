@@ -22,7 +22,7 @@ fn file(test: &str, content: &str) -> String {
 
 #[test]
 fn a_flag_overrides_a_variable_and_a_variable_overrides_the_file() {
-    let content = "name = 'file'\nlabel = 'file'\nhot = 3\noverlay = true\nhttp_host = ['file']\njoin = ['file:1']";
+    let content = "name = 'file'\nlabel = 'file'\nstall_timeout = '3s'\noverlay = true\nhttp_host = ['file']\njoin = ['file:1']";
     let variables = [
         ("CONFIG", &file("precedence", content)[..]),
         ("NAME", "variable"),
@@ -40,13 +40,13 @@ fn a_flag_overrides_a_variable_and_a_variable_overrides_the_file() {
     for (name, value) in [
         ("name", json!("flag")),
         ("label", json!("variable")),
-        ("hot", json!(3)),
+        ("stall_timeout", json!("3s")),
         ("overlay", json!(false)),
         ("http_host", json!(null)),
         ("join", json!(["a:1", "127.0.0.1:2"])),
         ("value", json!(-2.5)),
         ("map_capacity", json!(1 << 20)),
-        ("period_ms", json!(500)),
+        ("gossip_interval", json!("0.5s")),
     ] {
         assert_eq!(settings[name], value, "{name}");
     }
@@ -54,84 +54,11 @@ fn a_flag_overrides_a_variable_and_a_variable_overrides_the_file() {
     assert_eq!((&settings["view"], &settings["size"]), (&json!(7), &json!(1000)));
 }
 
-/// Each renamed setting by its earlier and its current name: a key, a value, and that value in the earlier unit.
-const RENAMED: [[(&str, &str, f64); 2]; 4] = [
-    [("upkeep_ms", "300", 300.0), ("probe_interval", "2s", 2000.0)],
-    [("period_ms", "300", 300.0), ("gossip_interval", "70ms", 70.0)],
-    [("hot", "3", 3.0), ("stall_timeout", "1m", 120.0)],
-    [("margin", "-1", -1.0), ("fanout_margin", "2.5", 2.5)],
-];
-
-#[derive(Clone, Copy, Debug)]
-enum Source {
-    File,
-    Variable,
-    Flag,
-}
-
-/// Prints the effective settings as JSON.
-fn check_from(test: &str, settings: [(Source, &str, &str); 2]) -> Finished {
-    let (mut check, mut content) = (command(&["run", "--check-config", "--json"]), String::new());
-    for (source, key, value) in settings {
-        match source {
-            Source::File => content += &format!("{key} = '{value}'\n"),
-            Source::Variable => _ = check.env(format!("RUMORMILL_{}", key.to_uppercase()), value),
-            Source::Flag => _ = check.arg(format!("--{}", key.replace('_', "-"))).arg(value),
-        }
-    }
-    check.args(["--config", &file(test, &content)]);
-    Running::of(check).finish()
-}
-
-#[test]
-fn either_name_of_a_setting_overrides_the_other_in_a_lower_source() {
-    use Source::*;
-    for [earlier, current] in RENAMED {
-        for (low, high) in [(File, Variable), (File, Flag), (Variable, Flag)] {
-            for (loser, (key, value, expected)) in [(earlier, current), (current, earlier)] {
-                let checked =
-                    check_from("either-name", [(low, loser.0, loser.1), (high, key, value)]);
-                assert_eq!(checked.json()[earlier.0], expected, "{key}: {high:?} over {low:?}");
-            }
-        }
-    }
-}
-
-#[test]
-fn both_names_of_a_setting_in_one_source_are_refused() {
-    for names in RENAMED {
-        for source in [Source::File, Source::Variable, Source::Flag] {
-            let refused =
-                check_from("both-names", names.map(|(key, value, _)| (source, key, value)));
-            let error = refused.error().to_lowercase().replace('-', "_");
-            assert!(names.iter().all(|(key, ..)| error.contains(key)), "{error}");
-            assert!(error.contains("are the same setting"), "{error}");
-        }
-    }
-}
-
 #[test]
 fn a_linger_needs_its_unit_unless_it_is_zero() {
     let refused = check(&[], &["--linger=100"]);
     assert!(refused.error().contains("with its unit, such as 100ms, or 0"), "{refused:?}");
     assert_eq!(check(&[], &["--linger=0", "--json"]).json()["linger"], "0s");
-}
-
-#[test]
-fn the_printed_file_has_the_current_names_and_json_also_the_earlier_ones() {
-    let print = |form| check(&[("HOT", "4")], &["--gossip-interval=250ms", form]);
-    let (printed, document) = (print("--print").out, print("--json").json());
-    for [earlier, current] in RENAMED {
-        let is_printed = |key: &str| printed.contains(&format!("\n{key} = "));
-        assert!(is_printed(current.0) && !is_printed(earlier.0), "{printed}");
-        assert!(document[earlier.0].is_number(), "{document}");
-    }
-    for line in ["stall_timeout = \"1s\"\n", "gossip_interval = \"0.25s\"\n"] {
-        assert!(printed.contains(line), "{printed}");
-    }
-    assert_eq!(document["gossip_interval"], "0.25s");
-    assert_eq!(document["period_ms"], 250);
-    assert_eq!(check(&[], &["--print", "--config", &file("one-name", &printed)]).out, printed);
 }
 
 #[test]
@@ -173,7 +100,7 @@ fn an_error_names_its_variable() {
         let is_named = err.contains(&format!("RUMORMILL_{name}"));
         assert!(code == Some(2) && is_named && err.contains(advice), "{err}");
     }
-    let both = check(&[("HOT", "0"), ("VIEW", "0"), ("LOG_FORMAT", "json")], &[]);
+    let both = check(&[("SIZE", "0"), ("VIEW", "0"), ("LOG_FORMAT", "json")], &[]);
     assert_eq!(both.err.lines().filter(|line| line.starts_with('{')).count(), 2, "{both:?}");
 }
 
@@ -199,13 +126,7 @@ fn the_printed_settings_are_a_configuration_file_without_secrets() {
         assert!(!printed.out.contains(secret) && !document.out.contains(secret));
     }
     let again = check(&[], &["--json", "--config", &file("printed-again", &printed.out)]);
-    // The printed file uses the current names of the settings, so its JSON has those as extra
-    // fields.
-    let mut again = again.json();
-    for [_, (current, ..)] in RENAMED {
-        again.as_object_mut().and_then(|it| it.remove(current)).expect("a current name");
-    }
-    assert_eq!(again, document.json());
+    assert_eq!(again.json(), document.json());
 }
 
 #[test]

@@ -118,7 +118,8 @@ fn a_seed_that_starts_late_becomes_a_member() {
     let mut others: Vec<_> = (0..4).map(|_| node(&seeds).0).collect();
     first.wait_for_stderr("has 5 nodes");
     others[0].wait_for_stderr(&format!("cannot join through {late}: no node "));
-    let mut seed = start(&["run", "--bind", &late, "--upkeep-ms", "50", "--period-ms", "50"]);
+    let mut seed =
+        start(&["run", "--bind", &late, "--probe-interval", "50ms", "--gossip-interval", "50ms"]);
     assert_eq!(address(&mut seed), late);
     seed.wait_for_stderr("has 6 nodes");
     first.wait_for_stderr("has 6 nodes");
@@ -142,7 +143,13 @@ fn a_seed_that_starts_late_joins_an_overlay_with_full_views() {
     for node in &mut others {
         node.wait_for_stderr(&format!("cannot join through {late}: no node "));
     }
-    let mut seed =
-        start(&["run", "--overlay", "--bind", &late, "--upkeep-ms=50", "--period-ms=50"]);
+    let mut seed = start(&[
+        "run",
+        "--overlay",
+        "--bind",
+        &late,
+        "--probe-interval=50ms",
+        "--gossip-interval=50ms",
+    ]);
     seed.wait_for_stderr("has 6 nodes");
 }

@@ -114,12 +114,12 @@ fn the_sender_gets_the_number_of_lines_that_reached_no_node() {
 fn a_reader_that_takes_single_bytes_misses_nothing() {
     const LINES: usize = 20;
     let (mut reader, writer) = io::pipe().expect("a pipe");
-    let mut slow = command(&["run", "--period-ms", "200"]);
+    let mut slow = command(&["run", "--gossip-interval", "200ms"]);
     slow.stdout(writer);
     let mut slow = Running::of(slow);
     let at = address(&mut slow);
-    let [mut quick, mut sender] =
-        [(); 2].map(|()| Running::of(command(&["run", "--period-ms", "200", "--join", &at])));
+    let [mut quick, mut sender] = [(); 2]
+        .map(|()| Running::of(command(&["run", "--gossip-interval", "200ms", "--join", &at])));
     quick.wait_for_stderr("joined: ");
     sender.wait_for_stderr("joined: ");
     thread::scope(|scope| {
@@ -141,7 +141,8 @@ fn a_reader_that_takes_single_bytes_misses_nothing() {
 fn a_stopped_reader_gets_the_list_of_the_lines_that_it_missed() {
     const LINES: u64 = 20_000;
     let (reader, writer) = io::pipe().expect("a pipe");
-    let mut slow = command(&["run", "--period-ms", "50", "--upkeep-ms", "50", "--events"]);
+    let mut slow =
+        command(&["run", "--gossip-interval", "50ms", "--probe-interval", "50ms", "--events"]);
     slow.stdout(writer);
     let mut slow = Running::of(slow);
     let at = address(&mut slow);

@@ -48,7 +48,7 @@ fn a_node_runs_in_the_background_and_reads_lines_in_the_foreground() {
     let (mut other, at) = node(&[]);
     let mut terminal = Terminal::open();
     let run = format!("\"$PROGRAM\" run --bind 127.0.0.1:0 --join {at}");
-    terminal.types(&format!("{run} --period-ms 50 --upkeep-ms 50 &\n"));
+    terminal.types(&format!("{run} --gossip-interval 50ms --probe-interval 50ms &\n"));
     terminal.shows("joined: ");
     other.write_stdin(b"one\n");
     terminal.shows(": one");
@@ -80,7 +80,7 @@ fn a_mistyped_command_is_named_and_not_broadcast() {
     let (mut other, at) = node(&[]);
     let mut terminal = Terminal::open();
     let run = format!("\"$PROGRAM\" run --bind 127.0.0.1:0 --join {at}");
-    terminal.types(&format!("{run} --period-ms 50 --upkeep-ms 50\n"));
+    terminal.types(&format!("{run} --gossip-interval 50ms --probe-interval 50ms\n"));
     terminal.shows("joined: ");
     terminal.types("/sizes\n /sizes\n");
     terminal.shows("not broadcast: `/sizes` is an unknown command");

@@ -12,19 +12,11 @@ use crate::cost::Cost;
 pub struct Rumormill<P: Identity, X: Protocol<P>> {
     name: String,
     station: Station<P, X>,
-    /// The number of old messages that each new message evicts.
-    crowded_out: usize,
 }
 
 impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Rumormill<P, X> {
-    /// A machine that has room for a batch of new messages in each period.
-    pub fn roomy(name: &str, station: Station<P, X>) -> Self {
-        Self { name: name.to_owned(), station, crowded_out: 0 }
-    }
-
-    /// A machine in which each new message crowds out an old one.
-    pub fn crowded(name: &str, station: Station<P, X>) -> Self {
-        Self { crowded_out: 1, ..Self::roomy(name, station) }
+    pub fn new(name: &str, station: Station<P, X>) -> Self {
+        Self { name: name.to_owned(), station }
     }
 
     /// Handles as many new messages as the other contestants remember, so that caches are equally
@@ -46,8 +38,7 @@ impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Contestant for Rumormill<P
         let messages = self.station.new_messages(batch);
         let mut tally = Tally::default();
         let cost = Cost::of(batch, || tally = self.station.take(messages));
-        let (sent, crowded_out) = (batch * FANOUT, batch * self.crowded_out);
-        assert_eq!(tally, Tally { sent, delivered: batch, crowded_out });
+        assert_eq!(tally, Tally { sent: batch * FANOUT, delivered: batch, crowded_out: 0 });
         cost
     }
 

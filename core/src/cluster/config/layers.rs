@@ -56,23 +56,23 @@ impl Preset {
 /// The most broadcast data of one origin that is in flight on a long path, in bytes.
 const LONG_PATH_CREDIT: usize = 2 << 20;
 
-/// These methods expose the protocol stack and its settings, for simulations, benchmarks and stacks
-/// of your own. A tick is a millisecond.
-impl Config {
-    /// Builds the state machine of a node that joins through `seeds`. To join a running cluster,
-    /// give its driver this [`label`](Self::label), too.
-    ///
-    /// # Errors
-    /// If a setting is [invalid](Self::validate).
-    pub fn node<P: Peer>(
-        &self,
-        me: P,
-        seeds: impl IntoIterator<Item = P>,
-    ) -> Result<Node<P, Standard<P>>, ConfigError> {
-        self.validate()?;
-        Ok(self.node_with(self.profile()?, self.streams(), me, seeds))
-    }
+/// Builds the protocol stack of a node without its paths and services, for simulations and
+/// benchmarks.
+///
+/// # Errors
+/// If a setting is [invalid](Config::validate).
+pub fn standard_stack<P: Peer>(
+    config: &Config,
+    me: P,
+    seeds: impl IntoIterator<Item = P>,
+) -> Result<Node<P, Standard<P>>, ConfigError> {
+    config.validate()?;
+    Ok(config.node_with(config.profile()?, config.streams(), me, seeds))
+}
 
+/// These methods expose the settings of each layer, for simulations, benchmarks and stacks of your
+/// own. A tick is a millisecond.
+impl Config {
     pub(crate) fn node_with<P: Peer>(
         &self,
         profile: Profile,

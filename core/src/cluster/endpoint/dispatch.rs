@@ -379,7 +379,6 @@ impl Endpoint {
             is_draining: self.services.all().iter().any(|it| it.is_draining(self.lifecycle_view())),
             is_announcing: self.services.turnover.is_announcing(),
         };
-        self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));
         if self.lifecycle_view().machine.leaving.is_announcing()
             && !self.services.turnover.is_announcing()

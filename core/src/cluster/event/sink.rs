@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::messages::Messages;
 use crate::SocketPeer;
 use crate::cluster::hosting::Problem;
-use crate::cluster::{Capability, Event, EventQueue, Warning, placement};
+use crate::cluster::{Event, EventQueue, Warning, placement};
 use crate::driver::Mismatch;
 use crate::subject::Pattern;
 use crate::transport::path::Lane;
@@ -37,7 +37,6 @@ pub(crate) enum WarningKey {
     Unreachable,
     OtherCluster,
     Seeds,
-    Capability(Capability),
     Subscriber(SocketPeer),
     Subscription(Pattern),
     Receiver(SocketPeer),

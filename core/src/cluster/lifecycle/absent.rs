@@ -157,7 +157,7 @@ impl LifecycleView<'_> {
 
     /// Converts members to the form that the life cycle uses. In an overlay, names are empty.
     pub(super) fn listed(self, members: &[Member]) -> Vec<Listed<SocketPeer>> {
-        let is_described = |it: &Member| it.profile_limit > 0 || self.view.list().is_none();
+        let is_described = |it: &Member| it.is_described || self.view.list().is_none();
         let listed = |it: &Member| Listed {
             id: it.id,
             name: is_described(it).then(|| it.name().into()),

@@ -9,14 +9,12 @@ use core::time::Duration;
 use super::LifecycleView;
 use super::freshness::Outage;
 use super::shortfall::Shortfall;
-use crate::cluster::config::MAX_DATAGRAM_TAG;
 use crate::cluster::event::sink::{EventSink, WarningKey};
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Warning};
 use crate::driver::Mismatch;
 use crate::protocols::lifecycle::Stage;
 use crate::protocols::membership::Membership;
-use crate::wire::DEFAULT_MAX_DATAGRAM;
 use crate::{Peer, SocketPeer};
 
 /// A node that gets no reply for this many probe intervals considers itself cut off. It does not
@@ -329,15 +327,4 @@ impl LifecycleView<'_> {
 /// The time without replies after which a node considers itself cut off.
 fn silence_limit(view: &NodeView) -> Duration {
     (view.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE)
-}
-
-/// Returns a mismatch if the `max_datagram` in a member's tags differs from this node's. `None` if
-/// they agree, or the tags have not arrived yet.
-pub(super) fn mismatch_of(view: &NodeView, member: &Member) -> Option<Mismatch> {
-    let is_unknown =
-        view.list().is_some_and(|list| list.member(&member.id).is_none_or(|it| it.version == 0));
-    let ours = view.config.max_datagram;
-    let theirs = member.tag(MAX_DATAGRAM_TAG).and_then(|limit| limit.parse().ok());
-    let theirs = theirs.unwrap_or(ours.min(DEFAULT_MAX_DATAGRAM));
-    (!is_unknown && theirs != ours).then_some(Mismatch::MaxDatagram { ours, theirs: Some(theirs) })
 }

@@ -1,6 +1,6 @@
 //! Converts the messages of the lifecycle protocol, which handles joining and leaving, to and from
-//! the wire format. Most are encoded as membership or confirmation messages, so that earlier
-//! releases understand them.
+//! the wire format. Most are encoded as membership or confirmation messages, as version 3 of
+//! that format requires.
 //!
 //! A *record* is one member's entry in the member list. A node copies another node's list in
 //! datagram-sized *pages*.
@@ -8,7 +8,7 @@
 //! | message or request | encoded as |
 //! |---|---|
 //! | `Announce` | a ping with the number 65535 that carries the sender's member record |
-//! | `Status` | an extension frame; from early 0.1.0, a ping ack (nonzero digest: it has joined) |
+//! | `Status` | an extension frame |
 //! | `Fetch` | a request for the first page of the member list, with the sender's record |
 //! | `Answered` | the reply to a *lookup*, a handshake datagram that precedes each `Fetch` to a seed |
 //! | `Page` | a page of the member list |
@@ -92,10 +92,6 @@ pub(super) fn read(
         (Kind::Ping { number: ANNOUNCEMENT, prober: None }, _) if is_member => {
             list.kind = Kind::News;
             return Some(Event::Message { from, message: Message::Announce });
-        }
-        (Kind::Ack { number: ANNOUNCEMENT, prober: None }, _) => {
-            let stage = if digest == 0 { Stage::Stranded } else { Stage::Joined };
-            return Some(Event::Message { from, message: status(from, stage, digest, None) });
         }
         (Kind::Piece { next, .. }, _) => {
             return Some(Event::Request(Request::Page {

@@ -47,9 +47,7 @@ use crate::cluster::event::messages::Messages;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::cluster::{
-    Capability, Event, Message, Metrics, Request, Requirement, Warning, reach_message,
-};
+use crate::cluster::{Event, Message, Metrics, Request, Requirement, Warning, reach_message};
 use crate::driver::Host;
 use crate::protocols::lifecycle::Flush;
 use crate::protocols::reach::{self, Confirmer, Progress, RecipientSet, Refusal};
@@ -144,7 +142,7 @@ impl Broadcast {
     ) -> (Frame, Option<Vec<SocketPeer>>) {
         self.history.restrict(view, to, &mut message);
         let remaining = self.lingering.hold_back(view, to, &message);
-        let frame = self.with_fingerprint(view, to, &message);
+        let frame = self.with_fingerprint(view, &message);
         (frame.unwrap_or(Frame::Machine(message)), remaining)
     }
 
@@ -177,7 +175,6 @@ impl Broadcast {
         if !requirement.processed {
             return Ok(Request::send(ticket, payload, among(cx.view, audience.members), goal));
         }
-        cx.report_lacking(audience.members.iter().copied(), Capability::Processing);
         let copy = payload.clone();
         let among = RecipientSet::These(audience.members);
         self.process(

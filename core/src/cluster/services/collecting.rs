@@ -32,7 +32,7 @@ use bytes::Bytes;
 use self::choice::Choice;
 use self::complaints::Complaints;
 use self::participants::Participants;
-pub(super) use self::participants::{hash, takes_part};
+pub(super) use self::participants::hash;
 pub(super) use self::quota::Quota;
 use self::relays::Relays;
 use self::sending::{is_overloaded, send};

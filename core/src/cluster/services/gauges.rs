@@ -37,7 +37,7 @@ use crate::SocketPeer;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Config, Event, Member, Recipients, Stale};
+use crate::cluster::{Config, Event, Member, Recipients, Stale};
 use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
 pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
 use crate::subject::Subject;
@@ -147,9 +147,7 @@ impl GaugesService {
     ) -> Result<CollectionId, ServiceError> {
         let name = Subject::new(name)?;
         let collecting = Collecting::new(addressees(cx.lifecycle, of)?, by, cx);
-        cx.report_lacking(collecting.members.keys().copied(), Capability::Statistics);
-        let able = collecting.members.values().filter(|(it, _)| !it.lacks(Capability::Statistics));
-        let members = able.map(|(member, group)| (member.id, *group)).collect();
+        let members = collecting.members.values().map(|(it, group)| (it.id, *group)).collect();
         let Some(Notice::Started(id)) =
             self.request(cx, Request::Collect { name, members, timeout: ticks(timeout) })
         else {
@@ -253,8 +251,7 @@ impl Collecting {
         let mut counts = alloc::vec![(0, 0); self.labels.len().max(1)];
         let mut silent = Vec::new();
         for (member, group) in self.members.values() {
-            let is_silent = report.silent.binary_search(&member.id).is_ok()
-                || member.lacks(Capability::Statistics);
+            let is_silent = report.silent.binary_search(&member.id).is_ok();
             let counts = &mut counts[*group as usize];
             *counts = (counts.0 + 1, counts.1 + u32::from(is_silent));
             silent.extend(is_silent.then(|| member.clone()));

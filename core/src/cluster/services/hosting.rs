@@ -62,7 +62,6 @@ pub use self::storage::ProtocolCommit;
 pub(crate) use self::storage::Storage;
 use super::Service;
 use super::machine::ServiceMachine;
-use crate::cluster::Capability;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
@@ -191,7 +190,7 @@ impl Hosting {
         let status = |runner: &Runner| {
             let mut status = runner.status(&self.storage);
             for id in view.ids().filter(|id| view.is_live(*id) && *id != view.id()) {
-                match exclusion(&self.negotiation.machine, view, id, runner.id()) {
+                match exclusion(&self.negotiation.machine, id, runner.id()) {
                     None => status.neighbors.push(view.describe(id)),
                     Some(reason) => status.others.push((view.describe(id), reason)),
                 }
@@ -233,7 +232,7 @@ impl Hosting {
     }
 
     fn track(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
-        let is_up = id != cx.view.id() && is_reachable(cx.view, id);
+        let is_up = id != cx.view.id() && cx.view.is_live(id);
         if is_up != self.negotiation.machine.links.contains_key(&id) {
             let request = if is_up { Request::Up(id) } else { Request::Down(id) };
             self.negotiation.step(cx, Event::Request(request));
@@ -260,7 +259,7 @@ impl Hosting {
     fn advance(&mut self, cx: &mut Cx<'_>) {
         while let Some(id) = self.negotiation.host.poll_notice() {
             for runner in &mut self.runners {
-                let exclusion = exclusion(&self.negotiation.machine, cx.view, id, runner.id());
+                let exclusion = exclusion(&self.negotiation.machine, id, runner.id());
                 runner.on_member(cx, id, exclusion);
             }
         }
@@ -323,16 +322,10 @@ impl Service for Hosting {
     }
 }
 
-/// Whether a member is live, and is not known to run a release without hosted protocols.
-fn is_reachable(view: &NodeView, id: SocketPeer) -> bool {
-    view.is_live(id) && !view.lacks(id, Capability::Hosting)
-}
-
 /// Returns the reason why `member` is not a neighbour of `protocol`, or `None` if it is a
 /// neighbour.
 fn exclusion(
     negotiation: &Negotiation<SocketPeer>,
-    view: &NodeView,
     member: SocketPeer,
     protocol: &ProtocolId,
 ) -> Option<Exclusion> {
@@ -341,7 +334,6 @@ fn exclusion(
         Some(Some(theirs)) if theirs == protocol => None,
         Some(Some(theirs)) => Some(Exclusion::Version(theirs.version)),
         Some(None) => Some(Exclusion::NotHosted),
-        None if view.lacks(member, Capability::Hosting) => Some(Exclusion::Unsupported),
         None => Some(Exclusion::Silent),
     }
 }

@@ -28,7 +28,6 @@
 mod batching;
 mod draining;
 mod pacing;
-mod slow_links;
 
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -40,7 +39,6 @@ use bytes::Bytes;
 
 use self::batching::{Batches, Candidate, OpenBatch};
 use self::draining::Draining;
-use self::slow_links::SlowLinks;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_epoch, check_joined, check_listed, check_usable};
@@ -52,7 +50,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{
-    Capability, Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
+    Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
 use crate::protocols::topics::unstable::{Batch, BatchBuilder, Deliveries};
 use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
@@ -94,7 +92,6 @@ pub(crate) struct TopicsService {
     /// once the loss has been reported to the subscriptions.
     refused: BTreeSet<SocketPeer>,
     draining: Draining,
-    slow_links: SlowLinks,
     /// The subscribers that were lagging when the node left.
     pub(super) unflushed: Vec<Member>,
 }
@@ -117,7 +114,6 @@ impl TopicsService {
             fitness: Fitness::default(),
             refused: BTreeSet::new(),
             draining: Draining::default(),
-            slow_links: SlowLinks::default(),
             unflushed,
         }
     }
@@ -138,7 +134,7 @@ impl TopicsService {
         if self.is_started {
             self.end_batches(cx, |_| true);
             self.confirming.on_member(cx.view, id);
-            let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
+            let is_up = cx.view.is_live(id);
             self.protocol.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
             self.drain(cx);
             self.has_joined |= !cx.lifecycle.is_unjoined();
@@ -148,16 +144,21 @@ impl TopicsService {
             let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
             if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
                 self.request(cx, Request::Relays(id, cx.view.zone_of(id)));
-            }
-            if relays
-                && !self.machine().multiplexes(id)
-                && !cx.view.lacks(id, Capability::Multiplexing)
-            {
                 self.request(cx, Request::Multiplexes(id));
             }
             if let Some(window) = cx.view.get(id).and_then(Member::window) {
                 self.request(cx, Request::Window(id, window));
             }
+        }
+    }
+
+    /// Keeps healthy subscribers on slow links from being stalled. The request for an acknowledgement
+    /// can wait behind this node's bulk data, so moving that data counts as the subscriber's progress.
+    fn excuse_slow_links(&mut self, cx: &mut Cx<'_>) {
+        let paths = &cx.transport.paths;
+        let excused = Vec::from_iter(self.machine().lagging().filter(|it| paths.is_draining(*it)));
+        for peer in excused {
+            self.request(cx, Request::Progress(peer));
         }
     }
 
@@ -208,8 +209,7 @@ impl TopicsService {
         lifecycle: LifecycleView<'_>,
         id: SubscriptionId,
     ) -> Vec<Member> {
-        let is_unaware =
-            |it: &&Member| !self.machine().is_known_to(id, it.id) && !it.lacks(Capability::Topics);
+        let is_unaware = |it: &&Member| !self.machine().is_known_to(id, it.id);
         Recipients::all()
             .matching(lifecycle, &lifecycle.view.members())
             .filter(is_unaware)
@@ -421,7 +421,6 @@ impl TopicsService {
         if !mem::replace(&mut self.is_started, true) {
             self.review_members(cx);
             self.review(cx);
-            cx.report_lacking(cx.view.ids(), Capability::Topics);
         }
     }
 
@@ -485,8 +484,7 @@ impl TopicsService {
         check_list(lifecycle, requirement, &list)?;
         // A member with unknown subscriptions may be a subscriber. It counts as a recipient that
         // never acknowledges, so that the outcome cannot overstate the reach.
-        let may_subscribe = |id| !machine.knows_table_of(id) && !view.lacks(id, Capability::Topics);
-        let counts = |id| subscribers.contains(&id) || may_subscribe(id);
+        let counts = |id| subscribers.contains(&id) || !machine.knows_table_of(id);
         let mut members = requirement.recipients.select(lifecycle, &list);
         members.retain(|id| counts(*id));
         let unknown =
@@ -603,9 +601,7 @@ impl Service for TopicsService {
         self.end_due_batches(cx);
         if self.protocol.host.deadline().is_some_and(|at| at <= cx.now) {
             self.end_batches(cx, |_| true);
-            for peer in self.slow_links.review(cx, &self.protocol.machine) {
-                self.request(cx, Request::Progress(peer));
-            }
+            self.excuse_slow_links(cx);
             if self.fitness.judge(&self.machine().progress()) {
                 self.request(cx, Request::Demote(self.fitness.demoted().into_iter().collect()));
             }

@@ -5,11 +5,11 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use crate::cluster::Config;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Config, Member};
 use crate::protocols::ages::{Age, Ages, Entry, Message, Request, Settings};
 use crate::protocols::membership::{self, Kind, Membership, Record, State};
 use crate::transport::frame::{Extension, Frame, MAX_AGES};
@@ -43,7 +43,7 @@ impl AgeFetcher {
         let (Kind::Piece { .. }, Some(list)) = (message.kind, cx.view.list()) else { return };
         let added = message.records.iter().filter(|it| starts_at_age_zero(list, it));
         let entries = Vec::from_iter(added.filter(|it| it.peer != cx.view.id()).map(entry_of));
-        if !entries.is_empty() && knows_ages(cx.view, from, &message.records) {
+        if !entries.is_empty() {
             self.protocol.step(cx, Event::Request(Request::Copied(from, entries)));
         }
     }
@@ -99,15 +99,6 @@ fn starts_at_age_zero(list: &Membership<SocketPeer>, record: &Record<SocketPeer>
         (is_newer || has_new_profile) && !is_suspicion
     };
     !record.state.is_live() && list.member(&record.peer).is_none_or(changes)
-}
-
-/// Whether the source of a page answers. Each page has its source's own record.
-fn knows_ages(view: &NodeView, source: SocketPeer, records: &[Record<SocketPeer>]) -> bool {
-    let own = records.iter().find(|it| it.peer == source).and_then(|it| it.profile.as_ref());
-    own.is_some_and(|it| {
-        let member = Member { profile: it.profile.clone(), ..view.describe(source) };
-        member.announces(Capability::Turnover)
-    })
 }
 
 fn entry_of(record: &Record<SocketPeer>) -> Entry<SocketPeer> {

@@ -1,13 +1,11 @@
 //! Drives the [replacement](crate::protocols::replacement) protocol. Every member answers a joiner, but
 //! only a joiner with [`replace_crashed`](crate::cluster::Config::replace_crashed) asks.
 
-use alloc::vec::Vec;
-
 use super::WINDOW;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::cluster::{Capability, Member, MemberState};
+use crate::cluster::{Member, MemberState};
 use crate::protocols::membership::{self, Kind, Notice, State};
 use crate::protocols::replacement::{Arrival, Forget, Message, Replacement, Request, Settings};
 use crate::transport::frame::{Extension, Frame};
@@ -113,8 +111,5 @@ fn arrival_of(view: &NodeView, change: &MemberChange) -> Arrival {
 }
 
 fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message) {
-    let is_answer = matches!(message, Message::Answer { .. });
-    let understands = |id: &SocketPeer| is_answer || cx.view.announces(*id, Capability::Turnover);
-    let to = Vec::from_iter(to.iter().copied().filter(understands));
-    cx.send(&to, Frame::Extension(Extension::Replacement(message)));
+    cx.send(to, Frame::Extension(Extension::Replacement(message)));
 }

@@ -17,17 +17,13 @@ use crate::{Peer, SocketPeer};
 /// How many departed neighbours of a partial view are remembered.
 const DEPARTED: usize = 64;
 
+#[derive(Default)]
 pub(super) struct Roster {
     /// The members as they were last seen, by address.
     members: BTreeMap<SocketPeer, Member>,
-    profile_limit: u8,
 }
 
 impl Roster {
-    pub(super) fn new(longest_profile: usize) -> Self {
-        Self { members: BTreeMap::new(), profile_limit: longest_profile as u8 }
-    }
-
     pub(super) fn get(&self, id: SocketPeer) -> Option<&Member> {
         self.members.get(&id.to_contact()).filter(|member| member.id == id)
     }
@@ -54,7 +50,7 @@ impl Roster {
         if let Provider::List(list) = &node.protocol.neighbors
             && let Some(entry) = list.member(&id)
         {
-            return self.dated(self.listed(entry, time));
+            return self.dated(listed(entry, time));
         }
         self.get(id).cloned().unwrap_or_else(|| Member::new(id, time))
     }
@@ -84,7 +80,7 @@ impl Roster {
     /// All members at `time`, ordered by identity.
     pub(super) fn snapshot(&self, node: &Machine, time: Duration) -> Vec<Member> {
         let members: Vec<_> = match &node.protocol.neighbors {
-            Provider::List(list) => list.members().iter().map(|it| self.listed(it, time)).collect(),
+            Provider::List(list) => list.members().iter().map(|it| listed(it, time)).collect(),
             Provider::Guest(copy) => {
                 let copied = |(id, profile): &(_, Profile), state| Member {
                     profile: profile.clone(),
@@ -127,14 +123,14 @@ impl Roster {
             None => now,
         }
     }
+}
 
-    fn listed(&self, entry: &membership::Member<SocketPeer>, time: Duration) -> Member {
-        Member {
-            profile: entry.profile.clone(),
-            profile_limit: if entry.version == 0 { 0 } else { self.profile_limit },
-            state: entry.state.into(),
-            incarnation: Some(entry.incarnation),
-            ..Member::new(entry.peer, time)
-        }
+fn listed(entry: &membership::Member<SocketPeer>, time: Duration) -> Member {
+    Member {
+        profile: entry.profile.clone(),
+        is_described: entry.version > 0,
+        state: entry.state.into(),
+        incarnation: Some(entry.incarnation),
+        ..Member::new(entry.peer, time)
     }
 }

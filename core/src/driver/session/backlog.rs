@@ -2,7 +2,6 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::mem;
 
 use crate::SocketPeer;
 use crate::util::budget::{self, MemoryBudget};
@@ -28,7 +27,6 @@ pub(super) struct Backlog {
 struct PeerQueue {
     frames: Vec<Vec<u8>>,
     bytes: usize,
-    has_timed_out: bool,
 }
 
 impl Backlog {
@@ -48,32 +46,12 @@ impl Backlog {
         fits
     }
 
-    /// Removes the oldest frames for a peer, of at most `budget` bytes together.
-    pub(super) fn take(&mut self, to: SocketPeer, budget: usize) -> Vec<Vec<u8>> {
-        let Some(queue) = self.queues.get_mut(&to) else { return Vec::new() };
-        let mut count = 0;
-        let mut bytes = 0;
-        while let Some(frame) = queue.frames.get(count)
-            && bytes + frame.len() <= budget
-        {
-            count += 1;
-            bytes += frame.len();
-        }
-        self.bytes -= bytes;
-        queue.bytes -= bytes;
-        let taken = queue.frames.drain(..count).collect();
-        if queue.frames.is_empty() {
-            debug_assert_eq!(queue.bytes, 0);
-            self.queues.remove(&to);
-        }
+    /// Removes the frames for a peer, and returns them in order.
+    pub(super) fn take(&mut self, to: SocketPeer) -> Vec<Vec<u8>> {
+        let queue = self.queues.remove(&to).unwrap_or_default();
+        self.bytes -= queue.bytes;
         debug_assert!(!self.queues.is_empty() || self.bytes == 0);
-        taken
-    }
-
-    /// Records that the handshake with a peer has timed out. Returns `true` if frames are waiting
-    /// for the peer and this is their queue's first timeout.
-    pub(super) fn note_timeout(&mut self, to: SocketPeer) -> bool {
-        self.queues.get_mut(&to).is_some_and(|queue| !mem::replace(&mut queue.has_timed_out, true))
+        queue.frames
     }
 
     pub(super) fn contains(&self, to: SocketPeer) -> bool {

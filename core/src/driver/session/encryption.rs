@@ -24,7 +24,7 @@ pub enum Encryption {
 }
 
 /// Whether session keys come from a Noise key exchange, so that a leaked cluster key cannot decrypt
-/// recorded traffic. Releases up to 0.1.1 behave as [`Off`](Self::Off).
+/// recorded traffic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

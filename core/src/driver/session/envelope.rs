@@ -2,8 +2,7 @@
 //! changes the source address of a datagram.
 //!
 //! An envelope consists of the magic `"rv"`, a flags byte and an [address](write_address), and is
-//! followed by the original datagram. Early builds of release 0.1.0 do not know envelopes, and
-//! silently drop such datagrams.
+//! followed by the original datagram.
 //!
 //! Like a source address, an envelope is not authenticated. The handshake validates the address in
 //! it, and the session authenticates the enclosed datagram.

@@ -136,7 +136,7 @@ impl Sessions {
         }
         self.handshake.expire(peer);
         self.translation.forget_attempt(peer);
-        self.backlog.take(peer, usize::MAX).len()
+        self.backlog.take(peer).len()
     }
 
     fn read_lookup_packet(

@@ -32,7 +32,7 @@ impl Sessions {
         arrival: &Arrival,
     ) -> Result<Opened, OpenError> {
         let from = arrival.sender();
-        let handshake = |reply| Opened::Greeting { reply };
+        let handshake = |reply| Opened::Handshake { reply };
         let frame = match Kind::of(datagram)? {
             Kind::Sealed if !self.can_decrypt() => return Err(OpenError::Encrypted),
             Kind::Plain if !self.accepts_plaintext() => return Err(OpenError::NotEncrypted),
@@ -77,7 +77,7 @@ impl Sessions {
     }
 
     fn open_plain(&mut self, frame: &[u8], from: SocketPeer) -> Result<Opened, OpenError> {
-        if !self.handshake.on_plain(from) && self.unvalidated.is_none() {
+        if !self.handshake.on_plain(from) {
             return Err(OpenError::NoSession);
         }
         self.plaintext_frames += u64::from(self.can_decrypt());
@@ -131,10 +131,6 @@ impl Sessions {
     }
 
     fn on_unknown(&mut self, datagram: &[u8], from: SocketPeer) -> Reply {
-        let had_credit = self.unvalidated.as_mut().is_some_and(|budget| budget.revoke(from));
-        if had_credit && !self.handshake.is_validated(from) {
-            return Ok(None);
-        }
         let is_of_plain =
             !self.can_decrypt() || self.accepts_plaintext() && datagram.len() == PREFIX;
         let header = (!is_of_plain).then(|| datagram.try_into().map_err(|_| Malformed::Garbled));

@@ -9,6 +9,7 @@ use crate::keys::KeyId;
 
 /// Why a datagram does not reach the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum OpenError {
     /// The datagram has an invalid source address, or seems to come from this node itself. For
     /// example, this node's own handshake request has come back to it.
@@ -51,8 +52,7 @@ pub enum Opened {
     /// A frame, in this byte range of the datagram.
     Frame(Range<usize>),
     /// A handshake datagram.
-    #[doc(alias = "Handshake")]
-    Greeting {
+    Handshake {
         /// What to send back to its source.
         reply: Option<HandshakeDatagram>,
     },
@@ -69,15 +69,4 @@ pub enum Sealed {
     /// There is no session, and nothing was written: call [`Sessions::connect`](super::Sessions::connect) and
     /// [`Sessions::wait`](super::Sessions::wait).
     No,
-}
-
-/// A datagram that [`Sessions::tick`](super::Sessions::tick) asks the caller to send.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum Due<'a> {
-    /// A handshake datagram.
-    Handshake(&'a HandshakeDatagram),
-    /// A plaintext frame for a peer that may not support the handshake. This occurs only if the
-    /// node accepts unvalidated addresses.
-    Frame(&'a [u8]),
 }

@@ -89,8 +89,6 @@ impl Sessions {
     }
 
     fn derive_keys(&mut self) {
-        // Only nodes without a key may send to unvalidated addresses.
-        self.unvalidated = None;
         self.handshake.crypto.set_keys(&self.ring, self.stage);
     }
 

@@ -3,7 +3,7 @@
 //! In an *exchange*, two nodes send each other their states, and both adopt the mean. The
 //! computation restarts regularly; each run is an *epoch*.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

@@ -5,7 +5,7 @@
 //! are numbered as *rounds*. A *count* estimates the cluster size `n`: one node, the leader, starts
 //! with 1 and all others with 0, so that each node's share converges to `1 / n`.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;
@@ -132,6 +132,7 @@ pub struct Averaged {
 
 /// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
     #[error("no exchange awaits this answer")]

@@ -197,7 +197,8 @@ pub enum Request<P: Peer> {
         /// Whether the node still waits for members that it has lost in the outage.
         awaits_members: bool,
     },
-    /// These members have no replica, so they cannot end an outage.
+    /// These members have no replica, so they cannot end an outage. The node never requests this, but
+    /// stored traces of the suites do.
     WithoutMap(BTreeSet<P>),
     /// An entry of this writer has arrived.
     Arrived(u128),

@@ -1,7 +1,7 @@
 //! The messages of CYCLON. Each node knows a few neighbours, its *view*, and periodically swaps
 //! some entries of that view with a neighbour.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use arrayvec::ArrayVec;

@@ -46,8 +46,7 @@ pub enum Message {
     Checked(Pass, Answer),
 }
 
-/// A message with its routing information. A direct message is encoded without a routing header, so
-/// that release 0.1.3, which has no relays, can read it.
+/// A message with its routing information. A direct message is encoded without a routing header.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Envelope<P: Peer> {

@@ -161,9 +161,8 @@ pub struct List {
     /// Whether the failure detector has lengthened its timeouts because this node seems unhealthy
     /// (Lifeguard).
     pub is_slowed: bool,
-    /// Whether another live member has compatible settings. The caller needs to compute this field
-    /// only while the node [seeks](super::Joining::is_seeking) its cluster.
-    pub is_compatible: bool,
+    /// Has no meaning. Stored traces of the suites have this field.
+    pub reserved: bool,
     /// Whether all other members have left gracefully. The caller needs to compute this field only
     /// once a node with seeds has joined.
     pub is_last: bool,

@@ -36,8 +36,8 @@ use serde::{Deserialize, Serialize};
 /// An attempt to reach the process that was at an address.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Recall {
-    /// The name of the process that the sender is looking for. `None` if the sender runs an early
-    /// build of 0.1.0, which sends no name.
+    /// The name of the process that the sender is looking for. `None` if the message has
+    /// no name.
     pub name: Option<String>,
     /// True if the sender knows the process only from before the sender's own restart. False if the
     /// process is on the sender's member list, as failed.

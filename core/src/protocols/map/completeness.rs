@@ -18,7 +18,7 @@ pub enum Mark {
     Returning,
 }
 
-/// The first two variants serialise like the `bool` that traces of earlier releases have here.
+/// The first two variants serialise like the `bool` that stored traces of the suites have here.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Completeness {
     Unsynchronized,

@@ -64,7 +64,7 @@ pub enum Message<P: Peer> {
         /// Whether the sender is a relay rather than the writer.
         is_relayed: bool,
     },
-    /// Asks for a digest in any case. Releases before 0.1.6 cannot read it.
+    /// Asks for a digest in any case.
     #[doc(hidden)]
     Compare,
 }
@@ -140,7 +140,7 @@ pub(super) enum Probe {
     Compare(u128),
     /// Requests the items of the range, except the entries with these dots.
     Fetch(Vec<Dot>),
-    /// Asks for keys that divide the range into equal parts. Releases before 0.1.5 cannot read it.
+    /// Asks for keys that divide the range into equal parts.
     Split,
 }
 

@@ -62,7 +62,7 @@ impl Pipeline {
     }
 }
 
-/// The first two variants have one query in flight, and serialise as in traces of earlier releases.
+/// The first two variants have one query in flight, and serialise as in stored traces of the suites.
 #[derive(Serialize, Deserialize)]
 enum Stored {
     Seen { todo: Vec<Range>, asked: Vec<Range> },
@@ -100,13 +100,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_query_in_flight_serialises_as_in_earlier_releases() -> postcard::Result<()> {
+    fn one_query_in_flight_serialises_as_in_stored_traces() -> postcard::Result<()> {
         for table in [Table::Seen, Table::Entries] {
             let asked = Vec::from([Range { start: b"a".into(), end: None }]);
             let pipeline = Pipeline { asked: [asked.clone()].into(), ..Pipeline::new(table) };
-            let released = postcard::to_allocvec(&(table, &pipeline.todo, asked))?;
-            assert_eq!(postcard::to_allocvec(&pipeline)?, released);
-            assert_eq!(postcard::from_bytes::<Pipeline>(&released)?, pipeline);
+            let stored = postcard::to_allocvec(&(table, &pipeline.todo, asked))?;
+            assert_eq!(postcard::to_allocvec(&pipeline)?, stored);
+            assert_eq!(postcard::from_bytes::<Pipeline>(&stored)?, pipeline);
         }
         Ok(())
     }

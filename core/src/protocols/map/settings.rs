@@ -150,15 +150,14 @@ pub enum Request<P: Peer> {
     /// Data is still arriving from the peer of the pass, so the pass should not time out.
     #[doc(hidden)]
     Progress,
-    /// Lets the pass in progress keep this many queries in flight. With more than one, the peer must
-    /// run 0.1.5 or later.
+    /// Lets the pass in progress keep this many queries in flight.
     #[doc(hidden)]
     Window(u8),
     /// Gives up any pass in progress, and begins a pass with this peer.
     #[doc(hidden)]
     Switch(P),
     /// Like `Compare`, but the peer answers even if it is busy, and this replica then pulls even if it
-    /// has seen more writes. The peer must run 0.1.6 or later.
+    /// has seen more writes.
     #[doc(hidden)]
     Insist(P),
     /// Drops the pass in progress without a notice.

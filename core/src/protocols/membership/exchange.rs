@@ -27,7 +27,7 @@
 //!   also suspects the member. It does not while two clusters merge: each side of a healed
 //!   partition has declared the other failed, so such reports mean little.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use serde::{Deserialize, Serialize};

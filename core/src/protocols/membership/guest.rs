@@ -21,18 +21,15 @@
 //! A client never announces itself, so it is on no member list, and no node waits for it. Its copy
 //! is a snapshot, which does not follow later changes.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::membership::{
-    Kind, Message, Profile, Record, State, is_oneself_elsewhere, majority,
-};
-use crate::reach::Uncertainty;
-use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
+use crate::protocols::membership::{Kind, Message, Profile, Record, State, is_oneself_elsewhere};
+use crate::{Context, Never, Peer, Protocol, Ticks, as_set};
 
 /// A client: copies the member list without becoming a member.
 ///
@@ -166,14 +163,5 @@ impl<P: Peer> Protocol<P> for Guest<P> {
         }
         self.ask(context);
         context.set_timer(self.period, Period);
-    }
-
-    fn is_joining(&self, _: &Neighborhood<P>) -> bool {
-        !self.is_complete()
-    }
-
-    fn uncertainty(&self, _: Ticks) -> Option<Uncertainty> {
-        let [live, failed] = [&self.members, &self.failed].map(|it| it.iter().map(|it| &it.1));
-        self.is_complete.then(|| majority::check(live, failed))?
     }
 }

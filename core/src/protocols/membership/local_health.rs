@@ -26,7 +26,7 @@
 //! unchanged if a relay has sent a NACK, because the NACK shows that this node receives messages in
 //! time. Otherwise one member's crash would slow down the others, especially in small clusters.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 //! suspected. Its *profile* is its name and tags. An *epoch* distinguishes successive processes at
 //! one address.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

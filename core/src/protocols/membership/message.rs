@@ -4,7 +4,7 @@
 //! (*relays*) to ping that member on its behalf, which is an *indirect probe*. A *record* is an
 //! update about one member.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

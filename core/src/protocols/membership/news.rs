@@ -20,7 +20,7 @@
 //! early. The few nodes that miss the update get it by anti-entropy
 //! ([`exchange`](super::exchange)).
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::collections::VecDeque;

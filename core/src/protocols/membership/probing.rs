@@ -30,7 +30,7 @@
 //!   probe, so the relay knows where to forward the ack. A relay also needs no timer, because it
 //!   sends its NACK at once. (In the Lifeguard paper, it waits until shortly before the timeout.)
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::collections::VecDeque;

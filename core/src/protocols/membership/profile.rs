@@ -1,6 +1,6 @@
 //! Member metadata: a name and tags.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::string::String;
@@ -26,6 +26,7 @@ pub struct Profile(Option<Arc<str>>);
 
 /// Why a profile is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum BadProfile {
     /// The profile is longer than [`MAX_PROFILE`].
     #[error("name and tags take {length} bytes; at most {MAX_PROFILE} are allowed")]

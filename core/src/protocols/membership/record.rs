@@ -14,7 +14,7 @@
 //! arrival does not matter. Only the member itself raises its incarnation, to refute a suspicion or
 //! a failure. The profile has its own version, and is compared by that alone.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 //! *digest* is a hash of the member list. The *neighbours* are the live members, as other protocol
 //! layers see them. A *relay* pings a member on behalf of a node whose own ping got no ack.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

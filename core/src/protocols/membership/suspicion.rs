@@ -22,7 +22,7 @@
 //! Lifeguard instead counts the nodes that independently suspect the member, and gossips their
 //! names. Counting relays is faster, since they reply within the same probe, and needs fewer bytes.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use crate::protocols::membership::settings::Settings;

@@ -1,6 +1,6 @@
 //! Rules for how long a node spreads a rumor. A rumor is *hot* while the node still spreads it.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use core::num::NonZeroU16;

@@ -1,6 +1,6 @@
 //! The messages of periodic gossip. A *rumor* is an application message that is being spread.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

@@ -3,7 +3,7 @@
 //! In each period, a node exchanges *rumors*, the application messages that it is spreading, with a
 //! few random peers.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use serde::{Deserialize, Serialize};

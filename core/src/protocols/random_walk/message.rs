@@ -3,7 +3,7 @@
 //! A walk moves from neighbour to neighbour for a fixed number of hops, and each hop is
 //! acknowledged. The node at which the walk ends reports to the node that started it, the *origin*.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

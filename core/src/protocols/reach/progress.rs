@@ -1,7 +1,7 @@
 //! Follows the delivery confirmation of a broadcast: how many members have acknowledged it, and
 //! whether that is enough. The sender builds this status from the protocol's notices.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use crate::Peer;

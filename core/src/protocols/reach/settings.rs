@@ -4,7 +4,7 @@
 //! *tracks* the message while it counts their acknowledgements. The first request may be
 //! piggybacked on the message itself. A node's *view* is the set of other members that it knows.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;
@@ -114,9 +114,6 @@ pub enum RecipientSet<P: Peer> {
     Sample(u32),
 }
 
-#[doc(hidden)]
-pub use RecipientSet as Among;
-
 /// The requests of the application, and those of the broadcast layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
@@ -202,6 +199,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a message was not sent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The requirement cannot be confirmed, because too few members can be asked.
     #[error(

@@ -3,7 +3,7 @@
 //! A *query* spreads from neighbour to neighbour, by flooding or by random walks. A node with
 //! matching results replies with a *hit*, which returns along the query's path.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

@@ -3,7 +3,7 @@
 //! A query spreads by flooding or by random walks. A node with matching results, called a
 //! *responder* or *server*, replies with a *hit*, which returns along the query's path.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;
@@ -264,6 +264,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a search was not started.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Failure {
     /// The TTL or the fanout is 0, or exceeds its limit.
     #[error("the TTL or the fanout is out of range; use values from 1 to the configured limits")]
@@ -281,6 +282,7 @@ pub enum Failure {
 
 /// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refusal {
     /// The hop count is 0, or exceeds its limit.
     #[error("a query or a hit takes from 1 to as many hops as are allowed")]

@@ -3,7 +3,7 @@
 //! A node packs its broadcasts into numbered *segments*, which form its *stream*. That node is the
 //! stream's *origin*.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

@@ -5,7 +5,7 @@
 //! to the layer above. It has the same format, but may instead hold one reassembled message of any
 //! length.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::vec::Vec;

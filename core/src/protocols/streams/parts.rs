@@ -8,7 +8,7 @@
 //! processor's cache by the time they are evicted, so freeing each of them singly would take a
 //! quarter of a busy node's time.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::collections::VecDeque;

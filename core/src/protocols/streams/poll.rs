@@ -4,10 +4,8 @@
 //! until all members have them. The origin sends a *poll* to ask which segments a member has, and
 //! the member answers with a *report*.
 //!
-//! Both are encoded as a [`Message::Want`] with an out-of-range segment number, because [`Message`]
-//! is public and cannot gain variants. Early builds of 0.1.0 treat a poll as a request for segments
-//! that they lack. They reply with a *digest entry*, the range of segments that they have, which
-//! serves the origin as a report.
+//! Both are encoded as a [`Message::Want`] with an out-of-range segment number. The wire format and
+//! stored traces have them in this form.
 
 use crate::Peer;
 use crate::protocols::streams::LAST;

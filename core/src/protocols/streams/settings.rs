@@ -4,7 +4,7 @@
 //! Each sender (*origin*) packs its messages into numbered, datagram-sized *segments*, which form
 //! its *stream*. Every node keeps recent segments in its *store*, to forward and retransmit them.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use bytes::Bytes;
@@ -179,6 +179,7 @@ pub enum Notice<P: Peer> {
 
 /// Why a message was not sent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
+#[non_exhaustive]
 pub enum NotSent {
     /// The message is too long.
     #[error(transparent)]

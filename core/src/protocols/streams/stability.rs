@@ -26,8 +26,7 @@
 //!   next[q] ← next; if q was left behind then wait for it again
 //! ```
 //!
-//! Members that run an early build of 0.1.0 do not know polls. They reply with `HEADS`, which also
-//! shows their progress.
+//! `HEADS` from a member also shows that member's progress. Stored traces depend on this.
 //!
 //! The origin keeps its unstable segments, so a member can always fetch them from it. These
 //! segments use up the origin's capacity, so the slowest member limits the send rate. One poll

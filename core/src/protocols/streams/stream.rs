@@ -8,7 +8,7 @@
 //! are numbered separately. A segment is *unstable* while some member may still lack it. A child
 //! grants its parent *credit*: permission to send a number of further segments.
 //!
-//! This module is internal. Its public path is kept for compatibility.
+//! This module is internal.
 #![doc(hidden)]
 
 use alloc::collections::BTreeMap;

@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_of_one_topic_has_the_bytes_of_release_0_1_2() {
+    fn a_batch_of_one_topic_repeats_no_topic() {
         let bytes = |topics: [&str; 3]| build(&topics.map(|it| (it.into(), b"x".into()))).bytes;
         assert_eq!(bytes(["a", "a", "a"]), b"\x01\0x\x01\0xx"[..]);
         assert_eq!(bytes(["a", "b", "b"]), b"\x01\x80x\x01b\x01\0xx"[..]);

@@ -50,13 +50,6 @@ impl<P: Peer> Topics<P> {
         self.links[&peer].is_stalled || self.backlogs.is_dropping(peer)
     }
 
-    /// Whether this lagging member will be stalled when the current period ends, and no change of
-    /// this node's subscriptions waits for it.
-    pub(crate) fn may_postpone_stall(&self, peer: P) -> bool {
-        let link = &self.links[&peer];
-        link.silence >= self.settings.patience && link.confirmed == self.version
-    }
-
     /// Whether the member has stopped acknowledging, or has a backlog.
     pub(crate) fn is_behind(&self, peer: P) -> bool {
         self.links[&peer].is_silent() || self.backlogs.contains(peer)

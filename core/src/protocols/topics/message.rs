@@ -129,8 +129,7 @@ pub struct Gap {
 
 impl Gap {
     /// Stands for all that a node has published before it got a member's first table. The gap takes
-    /// one sequence number, so that it is repeated until the member acknowledges it. Releases up to
-    /// 0.1.6 report it to no subscription, since none has existed at version 0.
+    /// one sequence number, so that it is repeated until the member acknowledges it.
     pub(super) const UNMATCHED: Self = Self { version: 0, topic: None, count: 1 };
 }
 

@@ -150,8 +150,8 @@ impl<P: Peer> Topics<P> {
         context.notify(Notice::Published { members });
     }
 
-    /// Hands a batch to its subscribers (lines 5 to 7). The batch is split for members on older
-    /// releases, which accept only single messages or only one topic per batch.
+    /// Hands a batch to its subscribers (lines 5 to 7). The batch is split for members that
+    /// accept only single messages, or only one topic per batch.
     fn distribute(
         &mut self,
         context: &mut Context<'_, P, Self>,

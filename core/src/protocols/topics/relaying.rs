@@ -61,11 +61,6 @@ impl<P: Peer> Topics<P> {
         self.links.get(&peer)?.zone
     }
 
-    /// Whether a member is known to read batches of [several topics](super::Request::Multiplexes).
-    pub(crate) fn multiplexes(&self, peer: P) -> bool {
-        self.links.get(&peer).is_some_and(|it| it.multiplexes)
-    }
-
     /// Whether a relay tree would save enough copies, compared with sending to these members
     /// directly.
     pub(super) fn warrants_tree(&self, me: P, members: impl Iterator<Item = P>) -> bool {

@@ -162,7 +162,8 @@ pub enum Request<P> {
     /// As `Subscribe`, with [`Overflow::Drop`].
     #[doc(hidden)]
     SubscribeToLatest(Pattern),
-    /// Records that a member supports batches that contain several topics.
+    /// Lets a member get batches that contain several topics. The node requests this together with
+    /// `Relays`; only stored traces of the suites tell the two apart.
     #[doc(hidden)]
     Multiplexes(P),
     /// Sets whether the reader of a subscription is reachable. An unattended subscription still

@@ -2,7 +2,7 @@
 //!
 //! After a subscription has asked for a pause, its queue must still hold one window from each
 //! publisher. Any member may publish, so a widened window is at most an equal share of that queue.
-//! This rule needs no negotiation, and therefore also protects subscribers on earlier releases.
+//! This rule needs no negotiation with the subscriber.
 
 use crate::Peer;
 use crate::protocols::topics::{Request, Topics};

@@ -37,10 +37,10 @@ fn backlogged(frames: usize) -> Transport {
     one
 }
 
-fn send(one: &mut Transport, frame: &Frame, reads_lanes: bool) {
+fn send(one: &mut Transport, frame: &Frame) {
     let bulk = one.paths.encode(frame, Bytes::new());
     match bulk.is_urgent() {
-        true => one.send_urgent(Duration::ZERO, &[peer(2)], &bulk, |_| reads_lanes),
+        true => one.send_urgent(Duration::ZERO, &[peer(2)], &bulk),
         false => one.send_bulk(Duration::ZERO, &[peer(2)], Class::Plain, bulk),
     }
 }
@@ -52,17 +52,9 @@ fn arrivals(mut one: Transport) -> Vec<Frame> {
 #[test]
 fn urgent_frames_overtake_a_full_queue_in_order() {
     let mut one = backlogged(4);
-    send(&mut one, &table(1), true);
-    send(&mut one, &table(2), true);
+    send(&mut one, &table(1));
+    send(&mut one, &table(2));
     assert!(arrivals(one) == [table(1), table(2), long(), long(), long(), long()]);
-}
-
-#[test]
-fn without_lanes_an_urgent_frame_waits_for_the_partly_sent_frame() {
-    let mut one = backlogged(2);
-    send(&mut one, &table(1), false);
-    send(&mut one, &table(2), true);
-    assert!(arrivals(one) == [long(), table(1), table(2), long()]);
 }
 
 #[test]
@@ -72,7 +64,7 @@ fn an_urgent_frame_interrupts_no_hosted_protocol() {
         for lane in Lane::all().take(busy) {
             one.send_in_lane(Duration::ZERO, peer(2), lane, &Bulk::new(&answer(5000)));
         }
-        send(&mut one, &table(1), true);
+        send(&mut one, &table(1));
         let arrived = arrivals(one);
         assert_eq!(arrived.len(), busy + 2);
         assert_eq!(arrived[0] == table(1), busy == 15);
@@ -83,7 +75,7 @@ fn an_urgent_frame_interrupts_no_hosted_protocol() {
 fn an_urgent_frame_keeps_its_place_in_its_sequence() {
     let mut one = backlogged(1);
     for frame in [ASK, LOST, ASK, table(1)] {
-        send(&mut one, &frame, true);
+        send(&mut one, &frame);
     }
     assert!(arrivals(one) == [ASK, table(1), long(), LOST, ASK]);
 }
@@ -93,7 +85,7 @@ fn many_queries_keep_their_order_and_do_not_starve_bulk_data() {
     let mut one = backlogged(1);
     let mut sent = vec![answer(1024); 100];
     sent.push(Frame::Queries(queries::Message::Done { id: QueryId::default() }));
-    sent.iter().for_each(|frame| send(&mut one, frame, true));
+    sent.iter().for_each(|frame| send(&mut one, frame));
     sent.insert(64, long());
     assert!(arrivals(one) == sent);
 }
@@ -102,6 +94,6 @@ fn many_queries_keep_their_order_and_do_not_starve_bulk_data() {
 fn urgent_frames_beyond_their_reserve_are_counted() {
     let mut one = backlogged(4);
     let frame = Bulk::new(&answer(64 << 10)).urgent();
-    (0..3).for_each(|_| one.send_urgent(Duration::ZERO, &[peer(2)], &frame, |_| true));
+    (0..3).for_each(|_| one.send_urgent(Duration::ZERO, &[peer(2)], &frame));
     assert_eq!(one.paths.dropped, 1);
 }

@@ -161,12 +161,10 @@ impl Sender {
         self.queue.push(message);
     }
 
-    /// Queues a service's frame. An urgent frame passes a partly sent frame in a lane, if the peer
-    /// reads lanes.
-    pub(crate) fn push_frame(&mut self, frame: Bulk, reads_lanes: impl FnOnce() -> bool) {
+    /// Queues a service's frame. An urgent frame passes a partly sent frame in a lane.
+    pub(crate) fn push_frame(&mut self, frame: Bulk) {
         if frame.is_urgent()
             && self.bulk.blocks_urgent()
-            && reads_lanes()
             && let Some(lane) = self.lanes.for_urgent()
         {
             self.lanes.push(lane, frame, self.next_number());

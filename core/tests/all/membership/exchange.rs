@@ -5,8 +5,8 @@ use rumormill_core::protocols::membership::{
 };
 
 use super::node::{
-    PING, SUSPECTED, Tested, alive, bare, fail, fire, gossip, healthy_period, is_joining, named,
-    news, node, only_message, requests, state,
+    PING, SUSPECTED, Tested, alive, bare, fail, fire, gossip, healthy_period, named, news, node,
+    only_message, requests, state,
 };
 use super::small;
 use crate::common::{armed, sent, sorted};
@@ -27,15 +27,15 @@ fn digest(machine: &mut Tested) -> u32 {
 #[test]
 fn a_node_has_joined_when_it_has_the_last_piece_of_one_list() {
     let mut machine = node(0, &[1], small());
-    assert!(is_joining(&machine) && !machine.node.protocol.is_complete());
+    assert!(!machine.node.protocol.is_complete());
     assert_eq!(requests(&machine.receive(1, piece(0, 3, &[1, 2]))), [(1, 3)]);
     assert_eq!(requests(&machine.receive(1, piece(0, 3, &[1, 2]))), [], "a duplicate");
     assert_eq!(requests(&machine.receive(2, piece(3, 0, &[2]))), [], "another list");
     assert_eq!(requests(&machine.receive(1, piece(3, 6, &[3]))), [(1, 6)]);
-    assert!(is_joining(&machine) && !machine.node.protocol.is_complete());
+    assert!(!machine.node.protocol.is_complete());
     assert_eq!(digest(&mut machine), 0);
     assert_eq!(requests(&machine.receive(1, piece(6, 0, &[4]))), []);
-    assert!(!is_joining(&machine) && machine.node.protocol.is_complete());
+    assert!(machine.node.protocol.is_complete());
     assert_eq!((machine.neighbors(), machine.node.protocol.size()), (vec![1, 2, 3, 4], 5));
 }
 
@@ -56,7 +56,7 @@ fn a_list_is_copied_if_it_differs_and_the_last_copy_was_long_ago() {
         assert_eq!(requests(&machine.receive(1, Message { digest, ..news([]) })), []);
     }
     assert_eq!(requests(&machine.receive(1, different(&[]))), [(1, 0)]);
-    assert!(!machine.node.protocol.is_complete() && !is_joining(&machine));
+    assert!(!machine.node.protocol.is_complete());
     machine.receive(1, piece(0, 0, &[]));
     for _ in 0..2 {
         assert_eq!(requests(&machine.receive(1, different(&[]))), []);
@@ -180,9 +180,9 @@ fn the_neighbourhood_follows_many_changes_in_further_steps() {
     let mut machine = node(1, &[], small());
     let arms = |effects: &[_]| armed(effects).iter().any(|(timer, _)| *timer == Timer::Changes);
     assert!(arms(&machine.receive(1, news((2..=50).map(alive)))));
-    assert!(machine.neighbors().len() < 50 && is_joining(&machine));
+    assert!(machine.neighbors().len() < 50);
     assert!(!arms(&fire(&mut machine, Timer::Changes)));
-    assert!(machine.neighbors().len() == 50 && !is_joining(&machine));
+    assert_eq!(machine.neighbors().len(), 50);
     machine.receive(1, news((2..=50).map(|peer| Record::new(peer, 1, State::Left))));
     fire(&mut machine, Timer::Changes);
     assert_eq!(machine.neighbors(), [1]);

@@ -2,7 +2,7 @@
 
 use rumormill_core::protocols::membership::guest::{Guest, Period};
 use rumormill_core::protocols::membership::{Kind, Message, Record, State};
-use rumormill_core::{Effect, Event, Protocol, Ticks};
+use rumormill_core::{Effect, Event, Ticks};
 
 use crate::common::{Machine, sent, source};
 
@@ -66,15 +66,14 @@ fn a_client_begins_again_if_its_source_is_silent() {
 #[test]
 fn a_client_takes_only_the_piece_that_it_has_asked_for() {
     let mut guest: Tested = Machine::with_capacity(9, [], 10, Guest::new(Ticks(5), [1, 2]));
-    let is_joining = |guest: &Tested| guest.node.protocol.is_joining(&guest.node.neighborhood);
     guest.start();
     guest.receive(1, Message { digest: 0, ..piece(0, 3, &[(3, State::Alive)]) });
     assert_eq!(asked(&guest.act(Event::Timer(Period), &mut source(1))), [(vec![1], 3)]);
     guest.receive(2, piece(3, 0, &[(4, State::Alive)]));
     guest.receive(1, piece(5, 0, &[(5, State::Alive)]));
-    assert!(is_joining(&guest));
+    assert!(!guest.node.protocol.is_complete());
     guest.receive(1, piece(3, 0, &[(6, State::Alive)]));
-    assert!(!is_joining(&guest));
+    assert!(guest.node.protocol.is_complete());
     guest.receive(1, piece(0, 0, &[(7, State::Alive)]));
     let members = guest.node.protocol.members().iter().map(|(peer, _)| *peer);
     assert_eq!(members.collect::<Vec<_>>(), [3, 6]);

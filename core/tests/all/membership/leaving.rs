@@ -1,8 +1,7 @@
 //! A node that leaves, and how the others report it.
 
-use rumormill_core::Protocol;
 use rumormill_core::protocols::membership::{
-    Cause, Kind, Membership, Message, Notice, Record, Request, State, Timer,
+    Cause, Kind, Message, Notice, Record, Request, State, Timer,
 };
 
 use super::node::{PING, about_to_fail, bare, fire, gossip, news, node, only_message, state};
@@ -49,10 +48,4 @@ fn a_member_with_the_last_incarnation_can_leave() {
     assert_eq!(notices(&machine.receive(2, last(State::Left))), [Notice::Left(2)]);
     machine.receive(2, last(State::Failed));
     assert_eq!(state(&machine, 2), Some(State::Left));
-}
-
-#[test]
-fn a_driver_can_tell_a_leave_from_other_requests() {
-    let requests = [Request::Leave, Request::Contacts(vec![1])];
-    assert_eq!(requests.each_ref().map(Membership::<u32>::is_leave), [true, false]);
 }

@@ -118,10 +118,6 @@ pub(super) fn requests(effects: &Effects) -> Vec<(u32, u32)> {
     sent(effects).into_iter().filter_map(request).collect()
 }
 
-pub(super) fn is_joining(machine: &Tested) -> bool {
-    rumormill_core::Protocol::is_joining(&machine.node.protocol, &machine.node.neighborhood)
-}
-
 /// The node itself concludes that a member has failed, as after a roll call.
 pub(super) fn fail(machine: &mut Tested, peer: u32) -> Effects {
     machine.receive(peer, news([Record::new(peer, 1, State::Failed)]))

@@ -2,7 +2,7 @@
 
 use rumormill_core::protocols::membership::{Kind, Notice, Record, Request, State};
 
-use super::node::{fail, healthy_period, is_joining, news, node, requests};
+use super::node::{fail, healthy_period, news, node, requests};
 use super::small;
 use crate::common::{notices, sent, sorted};
 
@@ -37,7 +37,7 @@ fn a_node_tries_all_seeds_while_it_joins_and_later_one_in_a_period() {
 #[test]
 fn a_node_that_is_its_only_seed_founds_a_cluster() {
     let mut machine = node(0, &[0], small());
-    assert!(machine.node.protocol.is_complete() && !is_joining(&machine));
+    assert!(machine.node.protocol.is_complete());
     assert_eq!(sent(&healthy_period(&mut machine)), []);
 }
 

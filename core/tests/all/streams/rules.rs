@@ -207,14 +207,8 @@ fn a_node_is_flushed_when_another_one_and_each_subscribed_neighbour_have_its_mes
 }
 
 #[test]
-fn a_driver_learns_what_is_retransmitted_and_how_to_apply_backpressure() {
+fn a_driver_learns_what_is_retransmitted() {
     assert_eq!([segment(0), digest(0, 1)].each_ref().map(Streams::is_reliable), [true, false]);
-    let mut node = node(small());
-    for on in [true, false] {
-        assert_eq!(node.node.protocol.backpressure(!on), None);
-        assert_eq!(node.node.protocol.backpressure(on), Some(Request::Accept(!on)));
-        node.ask(Request::Accept(!on));
-    }
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub enum FaultKind {
     Pause,
     /// A node loses power, and restarts at the same address.
     Crash,
-    /// A node loses power, and restarts at a new address.
+    /// A node loses power, and restarts at a new address. It stays on its side of each partition.
     Move,
     /// A node's system clock is wrong by up to ten minutes.
     ClockOffset,
@@ -38,14 +38,14 @@ pub enum FaultKind {
     SlowDisk,
     /// A node's commits fail.
     FailingDisk,
-    /// A node [leaves](crate::Cluster::leave), and restarts at the same address. Not in [`ALL`](Self::ALL).
+    /// A node [leaves](crate::Cluster::leave), and restarts at the same address.
     Restart,
-    /// A node with a new index joins, and an old node then leaves for good. Not in [`ALL`](Self::ALL).
+    /// A node with a new index joins, and an old node then leaves for good.
     Replace,
-    /// A node with a new index joins, and later leaves for good. Not in [`ALL`](Self::ALL).
+    /// A node with a new index joins, and later leaves for good.
     Scale,
     /// A node's commits fail or hang, although half of them reach the disk. The node then loses
-    /// power, and restarts. Not in [`ALL`](Self::ALL).
+    /// power, and restarts.
     UncertainCommit,
 }
 
@@ -68,8 +68,7 @@ pub(super) enum Fault {
 }
 
 impl FaultKind {
-    /// The default kinds of faults. This list never changes, so that each seed keeps its faults.
-    /// Choose the other kinds with [`FaultTest::faults`](super::FaultTest::faults).
+    /// All kinds of faults, which is the default of [`FaultTest::faults`](super::FaultTest::faults).
     pub const ALL: &'static [Self] = &[
         Self::Partition,
         Self::Block,
@@ -82,6 +81,10 @@ impl FaultKind {
         Self::ClockOffset,
         Self::SlowDisk,
         Self::FailingDisk,
+        Self::Restart,
+        Self::Replace,
+        Self::Scale,
+        Self::UncertainCommit,
     ];
 
     /// Whether this kind can affect a cluster of `size` nodes.

@@ -160,9 +160,9 @@ impl<N: Clone> Nodes<N> {
     /// Gives a crashed node a new address for its next start.
     pub(super) fn relocate(&self, index: usize) {
         let mut all = lock(&self.all);
-        all[index].address = self.new_address();
-        // Released seeds must keep their runs, in which a moved node escapes the current partitions.
-        self.network.exempt_from_splits(all[index].address);
+        let address = self.new_address();
+        self.network.move_within_splits(all[index].address, address);
+        all[index].address = address;
         self.publish(&all);
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::security::explain;
-use crate::log::TARGET;
+use crate::log::{TARGET, WARNINGS};
 use crate::system::lock;
 
 /// Rate limit for warnings: within this time, each cause is logged once, and at most [`MAX_CAUSES`]
@@ -132,7 +132,7 @@ impl Monitor {
         warned.extend(is_due.then(|| (cause.clone(), Instant::now())));
         drop(warned);
         match is_due {
-            true => tracing::warn!(target: "rumormill_tokio::warnings", "{what}: {cause}"),
+            true => tracing::warn!(target: WARNINGS, "{what}: {cause}"),
             false => tracing::debug!(target: TARGET, "{what}: {cause}"),
         }
     }

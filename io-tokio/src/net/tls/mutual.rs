@@ -19,7 +19,8 @@ use super::trust::Trust;
 use super::turns::Turns;
 use super::verifier::Verifier;
 use super::watched::{Files, Version, Watched};
-use super::{CertificateStatus, TARGET, TlsError, causes};
+use super::{CertificateStatus, TlsError, causes};
+use crate::log::WARNINGS;
 use crate::net::tcp::security::{Secured, Stream};
 
 /// The longest sleep before an expiry is checked again. It bounds the delay if the system clock
@@ -287,7 +288,7 @@ impl Mutual {
             // Load a new revocation list even if it revokes this node's own certificate. The list
             // may revoke peers, too, and the node must stop admitting them.
             Err(error @ CertificateError::Revoked) if is_in_use => {
-                tracing::warn!(target: TARGET, "{}", causes::in_file(certificate, &error));
+                tracing::warn!(target: WARNINGS, "{}", causes::in_file(certificate, &error));
                 expiry(&chain[0])
             }
             Err(error) => {

@@ -14,6 +14,7 @@ use std::{fmt, mem, thread};
 use tokio::sync::watch;
 
 use super::{TARGET, TlsError};
+use crate::log::WARNINGS;
 use crate::system::lock;
 
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -120,7 +121,7 @@ impl<F: Files> Watched<F> {
                     reported.clear();
                 }
                 Err(error) if reported != seen => {
-                    tracing::warn!(target: TARGET, "the earlier certificates stay in use: {error}");
+                    tracing::warn!(target: WARNINGS, "the earlier certificates stay in use: {error}");
                     reported.clone_from(&seen);
                 }
                 Err(_reported) => {}

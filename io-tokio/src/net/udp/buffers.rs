@@ -6,6 +6,8 @@ use std::{io, iter};
 use socket2::{SockRef, Socket};
 use tokio::net::UdpSocket;
 
+use crate::log::WARNINGS;
+
 /// The size that each buffer should have, in bytes.
 ///
 /// This holds a few thousand datagrams, enough to avoid loss while the process is briefly
@@ -28,7 +30,7 @@ pub(super) fn warn_of_limits(socket: &UdpSocket) {
         let limits =
             [("receive", "net.core.rmem_max", receive), ("send", "net.core.wmem_max", send)];
         for advice in limits.into_iter().filter_map(advice) {
-            tracing::warn!(target: "rumormill_tokio::udp::buffers", "{advice}");
+            tracing::warn!(target: WARNINGS, "{advice}");
         }
     });
 }

@@ -16,8 +16,7 @@ use crate::cluster::shared::State;
 #[derive(Clone, Copy)]
 pub(super) enum Contents {
     Map,
-    /// The durable protocols need a file of their own: release 0.1.2 would treat their records in
-    /// the map's file as damage.
+    /// The durable protocols, which have a file of their own.
     Protocols,
 }
 

@@ -5,9 +5,9 @@ use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::TARGET;
 use super::identity::{FileInfo, Identity};
 use super::location::{self, Location};
+use crate::log::WARNINGS;
 use crate::system;
 
 pub(super) const LOCK: &str = "lock";
@@ -55,7 +55,7 @@ impl Directory {
         if found.map(|it| it.identity) != Some(held.identity) {
             *held = lock(&self.path)?;
             let path = self.path.display();
-            tracing::warn!(target: TARGET, "the lock of {path} was removed; the node has locked it again");
+            tracing::warn!(target: WARNINGS, "the lock of {path} was removed; the node has locked it again");
         }
         Ok(())
     }
@@ -94,7 +94,7 @@ impl Entry {
         if had_link && location.file() == file {
             self.target = None;
             tracing::warn!(
-                target: TARGET,
+                target: WARNINGS,
                 "the symbolic link {} has changed since the start, so it is a regular file now; to move the file, stop \
                  the node first",
                 file.display()

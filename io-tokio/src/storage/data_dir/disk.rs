@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use rumormill_core::cluster::map::Commit;
 use tokio::time::Instant;
 
-use super::TARGET;
 use super::directory::Entry;
 use super::file::{Fault, RecordFile, Records};
 use super::identity::{FileInfo, Identity};
 use super::location::Location;
 use super::retry::{Retry, Space};
+use crate::log::WARNINGS;
 
 const ADVICE: &str = "check the disk and its free space";
 
@@ -138,7 +138,7 @@ impl Disk {
         }
         let path = path.display();
         let advice = loss.advice();
-        tracing::warn!(target: TARGET, "{path} {loss}; the node has written it anew from memory{advice}");
+        tracing::warn!(target: WARNINGS, "{path} {loss}; the node has written it anew from memory{advice}");
         Ok(())
     }
 
@@ -217,7 +217,7 @@ fn replace(
     if entry.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
         let aside = location.set_aside()?;
         tracing::warn!(
-            target: TARGET,
+            target: WARNINGS,
             "what the node has found in the place of its file is now {}; to restore a backup, stop the node first",
             aside.display()
         );

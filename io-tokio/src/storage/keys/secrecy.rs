@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// Why a file is not safe for a secret.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum NotSecret {
     /// The path names a directory or a device.
     #[error("{} is not a file", path.display())]

@@ -9,9 +9,8 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::{KeyId, KeyRing};
-
-const TARGET: &str = "rumormill_tokio::keys::store";
+use super::{KeyId, KeyRing, read_key_file, write_key_file};
+use crate::log::WARNINGS;
 
 /// The time between two updates, so that a faulty member cannot keep the disk busy.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -52,11 +51,11 @@ impl KeyFile {
 /// Applies a change of the node's keys to the file. Returns the keys that the file then holds.
 fn store(file: &Path, change: Option<Change>, ring: &KeyRing) -> Vec<KeyId> {
     let path = file.display();
-    let stored = match KeyRing::read(file) {
+    let stored = match read_key_file(file) {
         Ok(stored) => stored,
         Err(error) => {
             let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
-            tracing::warn!(target: TARGET, "a restart would fail: {error}{cause}");
+            tracing::warn!(target: WARNINGS, "a restart would fail: {error}{cause}");
             return Vec::new();
         }
     };
@@ -73,11 +72,11 @@ fn store(file: &Path, change: Option<Change>, ring: &KeyRing) -> Vec<KeyId> {
     if updated.ids() == stored.ids() {
         return stored.ids();
     }
-    match updated.write(file) {
+    match write_key_file(file, &updated) {
         Ok(()) => updated.ids(),
         Err(error) => {
             tracing::warn!(
-                target: TARGET,
+                target: WARNINGS,
                 "cannot store the keys in {path}: {error}; a restart would undo their change"
             );
             stored.ids()
@@ -113,7 +112,7 @@ mod tests {
         assert_eq!(store(&file, Some(Change::Retire(ids[0])), &ring), [ids[1], ids[0], ids[2]]);
         ring.retire(ids[0]).expect("it is not active");
         assert_eq!(store(&file, Some(Change::Retire(ids[0])), &ring), [ids[1], ids[2]]);
-        assert_eq!(KeyRing::read(&file).expect("a ring").ids(), [ids[1], ids[2]]);
+        assert_eq!(read_key_file(&file).expect("a ring").ids(), [ids[1], ids[2]]);
         fs::remove_file(&file)?;
         assert_eq!(store(&file, None, &ring), []);
         Ok(())

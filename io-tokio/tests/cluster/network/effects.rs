@@ -7,8 +7,6 @@ use tokio::time::{Instant, sleep, timeout};
 use super::random::start;
 use crate::support::{Result, config, millis, secs, until};
 
-const LIFE_CYCLE: [FaultKind; 3] = [FaultKind::Restart, FaultKind::Replace, FaultKind::Scale];
-
 /// Whether `from` gets an answer from `to`, but only after more than 30 ms.
 async fn is_slow(from: &Cluster, to: &Cluster, bytes: usize) -> bool {
     let begun = Instant::now();
@@ -34,7 +32,9 @@ async fn shows(
         FaultKind::Delay => is_slow(client, first, 0).await,
         FaultKind::SlowLink => is_slow(client, first, 10_000).await,
         FaultKind::Pause => first.freshness() == Err(Stale::Uncertain(Uncertainty::Resumed)),
-        FaultKind::Crash => state("node-0") == Some(MemberState::Failed),
+        FaultKind::Crash | FaultKind::UncertainCommit => {
+            state("node-0") == Some(MemberState::Failed)
+        }
         FaultKind::Move => restarted.is_some_and(|it| it.address() != first.address()),
         FaultKind::ClockOffset => {
             first.map().put("key", "").await.is_ok() && !client.metrics().clock_offsets.is_empty()
@@ -54,7 +54,7 @@ async fn shows(
 
 #[tokio::test(start_paused = true)]
 async fn each_kind_has_its_effect_and_leaves_three_nodes() -> Result {
-    for &kind in FaultKind::ALL.iter().chain(&LIFE_CYCLE) {
+    for &kind in FaultKind::ALL {
         let test = FaultTest::new(1, start).faults([kind]).run(async |cluster| {
             let client = cluster.builder().join().await?;
             let first = &cluster.nodes()[0];
@@ -115,8 +115,7 @@ async fn only_an_uncertain_commit_stores_some_writes_that_were_not_confirmed() -
 async fn nodes_come_and_go_amid_all_other_faults() -> Result {
     for seed in 0..8 {
         let size = 1 + seed as usize % 4;
-        let kinds = [FaultKind::ALL, &LIFE_CYCLE, &[FaultKind::UncertainCommit]].concat();
-        let test = FaultTest::new(seed, start).nodes(size).faults(kinds).run(async |cluster| {
+        let test = FaultTest::new(seed, start).nodes(size).run(async |cluster| {
             cluster.inject_faults(secs(60)).await?;
             let live = |node: &Cluster| node.members().into_iter().filter(Member::is_live).count();
             until(|| Vec::from_iter(cluster.nodes().iter().map(live)) == vec![size; size]).await;

@@ -46,8 +46,11 @@ async fn each_kind_of_fault_takes_effect_is_counted_and_heals() -> Result {
             let counts = faults.await??;
             assert!(counts.len() == 1 && counts[&kind] >= 3, "{counts:?}");
             let after = cluster.nodes()[0].id();
-            assert_eq!(after != before, matches!(kind, FaultKind::Crash | FaultKind::Move));
-            assert_eq!(after.address() != before.address(), kind == FaultKind::Move);
+            let moves = matches!(kind, FaultKind::Move | FaultKind::Replace);
+            let restarts =
+                matches!(kind, FaultKind::Crash | FaultKind::Restart | FaultKind::UncertainCommit);
+            assert_eq!(after != before, moves || restarts, "{kind:?}");
+            assert_eq!(after.address() != before.address(), moves, "{kind:?}");
             sleep(secs(60)).await;
             assert!(is_healthy(cluster).await, "after {kind:?}");
             Ok(())

@@ -136,9 +136,9 @@ fn saved(app: &App) -> Vec<Shard> {
     saved
 }
 
-/// Starts a member that announces the capabilities of release 0.1.3.
+/// Starts a member that has no space for its release tag, and so may have a memory limit.
 async fn without_relays(network: &MemoryNetwork, seed: &Cluster) -> Result<Cluster> {
-    Ok(node(network).name("old").tag("rumormill", "0.1.3/ff").seed(seed.address()).join().await?)
+    Ok(node(network).name("x".repeat(180)).seed(seed.address()).join().await?)
 }
 
 #[tokio::test(start_paused = true)]
@@ -233,19 +233,21 @@ async fn a_relay_that_reaches_only_one_end_is_replaced() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_of_an_earlier_release_gets_nothing_relayed_and_is_named() -> Result {
+async fn a_member_without_a_release_tag_gets_nothing_relayed_and_is_named() -> Result {
     let network = MemoryNetwork::new(7);
     let ([a, b, c], app) = (cluster(&network).await?, App::default());
-    let old = without_relays(&network, &a).await?;
-    app.run(&[&a, &b, &c, &old], 256).await?;
-    network.partition([b.address()], [old.address()]);
+    let untagged = without_relays(&network, &a).await?;
+    app.run(&[&a, &b, &c, &untagged], 256).await?;
+    network.partition([b.address()], [untagged.address()]);
     c.abort().await;
     sleep(secs(30)).await;
-    assert!(matches!(status(&b).obstacle, Some(Obstacle::Silent(it)) if it.id() == old.id()));
+    assert!(matches!(status(&b).obstacle, Some(Obstacle::Silent(it)) if it.id() == untagged.id()));
 
     let mut events = b.events();
     b.leave().await?;
-    while !matches!(problem(&mut events).await, Problem::DrainBlocked(it) if it.id() == old.id()) {}
+    while !matches!(problem(&mut events).await, Problem::DrainBlocked(it) if it.id() == untagged.id())
+    {
+    }
     assert!(!dropped(&b).is_empty());
     assert_eq!(saved(&app), dropped(&b));
     Ok(())

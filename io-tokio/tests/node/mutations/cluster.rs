@@ -60,7 +60,7 @@ async fn a_cluster_refuses_mutated_datagrams_and_loses_nothing() -> Result<(), B
     let socket = UdpSocket::bind(LOOPBACK).await?;
     socket.connect(cluster.address()).await?;
     let id = SocketPeer::new(socket.local_addr()?, epoch_now());
-    let builder = Endpoint::builder().seeds([cluster.address()]).keys(ring(1).into());
+    let builder = Endpoint::builder().seeds([cluster.address()]).keys(ring(1));
     let node = builder.start(id, &[1; 32], Duration::ZERO)?;
     let mut member =
         Member { node, socket, clock: Instant::now(), runner: TestRunner::deterministic() };

@@ -1,8 +1,8 @@
 //! What an attacker without the key can do with datagrams: record, repeat, redirect and change them.
 
 use proptest::prelude::*;
+use rumormill_core::driver::session::OpenError;
 use rumormill_core::wire::{Malformed, VERSION};
-use rumormill_tokio::sealing::Barred;
 
 use super::network::{Datagram, Network, address, ring};
 
@@ -47,7 +47,7 @@ fn recorded_datagrams_change_nothing() {
         assert_eq!(network.arrived, []);
         assert_acquainted(&mut network);
     }
-    assert!(network.refusals.iter().filter(|reason| **reason == Barred::Replayed).count() >= 80);
+    assert!(network.refusals.iter().filter(|reason| **reason == OpenError::Replayed).count() >= 80);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn recorded_datagrams_change_nothing_after_their_session_was_forgotten_for_other
     to_zero.for_each(|datagram| network.deliver(datagram));
     assert_eq!(
         (network.take_arrived(), &network.refusals[..]),
-        (vec![], &[Barred::Replayed, Barred::NoSession][..])
+        (vec![], &[OpenError::Replayed, OpenError::NoSession][..])
     );
 }
 
@@ -99,7 +99,7 @@ fn a_datagram_is_accepted_only_from_its_sender_and_by_its_receiver() {
     for (from, to) in [(0, 2), (2, 1), (1, 0)] {
         network.deliver(Datagram { from, to, ..datagram.clone() });
     }
-    assert_eq!(network.refusals, [Barred::NoSession, Barred::NoSession, Barred::Forged]);
+    assert_eq!(network.refusals, [OpenError::NoSession, OpenError::NoSession, OpenError::Forged]);
     network.in_flight.clear();
     network.deliver(datagram);
     assert_eq!(network.arrived, [(0, 1, b"for one".to_vec())]);
@@ -111,15 +111,15 @@ fn a_handshake_is_accepted_only_from_its_address_and_never_by_its_sender() {
     network.send(0, 1, b"hello");
     let hello = network.take();
     network.deliver(Datagram { from: 1, to: 0, ..hello.clone() });
-    assert_eq!(network.refusals, [Barred::Source]);
+    assert_eq!(network.refusals, [OpenError::Source]);
     network.deliver(hello);
     let challenge = network.take();
     network.deliver(Datagram { to: 2, ..challenge.clone() });
-    assert_eq!(network.refusals[1..], [Barred::Unsolicited]);
+    assert_eq!(network.refusals[1..], [OpenError::Unsolicited]);
     network.deliver(challenge);
     let answer = network.take();
     network.deliver(Datagram { from: 2, ..answer });
-    assert_eq!(network.refusals[2..], [Barred::Unsolicited]);
+    assert_eq!(network.refusals[2..], [OpenError::Unsolicited]);
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_forged_challenge_does_not_take_the_place_of_the_real_one() {
         forged.bytes[place] ^= 1;
         network.deliver(forged);
     }
-    assert!(network.refusals.iter().all(|reason| *reason == Barred::Forged));
+    assert!(network.refusals.iter().all(|reason| *reason == OpenError::Forged));
     assert_eq!((network.refusals.len(), network.in_flight.len()), (64, 0));
     network.deliver(challenge);
     network.settle();
@@ -149,8 +149,11 @@ fn nodes_with_another_key_or_label_ignore_each_other() {
         network.send(0, 1, b"a secret");
         network.settle();
         let other = ring(&[1]).keys()[0].id();
-        let expected =
-            if cluster == "tests" { Barred::UnknownKey { id: other } } else { Barred::Forged };
+        let expected = if cluster == "tests" {
+            OpenError::UnknownKey { id: other }
+        } else {
+            OpenError::Forged
+        };
         assert_eq!((&network.arrived[..], &network.refusals[..]), (&[][..], &[expected][..]));
         assert_eq!(network.recorded.len(), 1, "there is no reply");
     }
@@ -162,7 +165,7 @@ fn another_format_is_refused_with_its_reason() {
     let mut refused = |bytes: &[u8]| {
         network.nodes[1].open(&mut bytes.to_vec(), address(0)).expect_err("it is not a datagram")
     };
-    assert_eq!(refused(&[b'r', b'm', VERSION, 0]), Barred::NotEncrypted);
+    assert_eq!(refused(&[b'r', b'm', VERSION, 0]), OpenError::NotEncrypted);
     assert_eq!(refused(b""), Malformed::Foreign.into());
     assert_eq!(refused(b"GET /"), Malformed::Foreign.into());
     assert_eq!(refused(b"rs"), Malformed::Garbled.into());
@@ -232,7 +235,7 @@ proptest! {
         let refused = network.nodes[to].open(&mut bytes, address(from));
         // A changed notice may be about another session.
         prop_assert!(refused.is_err() || bytes.get(3) == Some(&4), "{:?}", refused);
-        prop_assert_eq!(network.nodes[to].is_greeting(), to == 2);
+        prop_assert_eq!(network.nodes[to].is_handshaking(), to == 2);
         assert_acquainted(&mut network);
     }
 }

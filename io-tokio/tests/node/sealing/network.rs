@@ -4,9 +4,11 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 
 use rumormill_core::SocketPeer;
+use rumormill_core::driver::session::{OpenError, Opened, Sealed, Sessions};
 use rumormill_core::wire::Label;
 use rumormill_tokio::KeyRing;
-use rumormill_tokio::sealing::{Barred, Greeting, Opened, Sealed, Sealing};
+
+use crate::support::plain_sessions;
 
 /// A ring whose keys consist of one repeated byte each; the first one is active.
 pub(crate) fn ring(keys: &[u8]) -> KeyRing {
@@ -36,14 +38,14 @@ pub(crate) struct Datagram {
 
 /// Nodes that use their sessions as the driver does.
 pub(crate) struct Network {
-    pub(crate) nodes: Vec<Sealing>,
+    pub(crate) nodes: Vec<Sessions>,
     processes: u64,
     pub(crate) in_flight: VecDeque<Datagram>,
     /// All datagrams that were ever sent.
     pub(crate) recorded: Vec<Datagram>,
     /// The frames that arrived, with their sender and their receiver.
     pub(crate) arrived: Vec<(usize, usize, Vec<u8>)>,
-    pub(crate) refusals: Vec<Barred>,
+    pub(crate) refusals: Vec<OpenError>,
     /// Frames that were dropped before they were sent.
     pub(crate) dropped: usize,
 }
@@ -66,16 +68,16 @@ impl Network {
     /// Nodes without a key.
     pub(crate) fn without_key(nodes: usize) -> Self {
         let mut network = Self::new(0);
-        network.nodes = (0..nodes).map(|_| Sealing::without_key(label("tests"))).collect();
+        network.nodes = (0..nodes).map(|_| plain_sessions(label("tests"))).collect();
         network
     }
 
     /// The sessions of a new process, with a fresh secret.
-    pub(crate) fn process(&mut self, keys: &KeyRing, cluster: &str) -> Sealing {
+    pub(crate) fn process(&mut self, keys: &KeyRing, cluster: &str) -> Sessions {
         self.processes += 1;
         let mut secret = [0; 32];
         secret[..8].copy_from_slice(&self.processes.to_be_bytes());
-        Sealing::with_secret(keys, label(cluster), &secret)
+        Sessions::new(Some(keys), label(cluster), &secret).expect("this build encrypts")
     }
 
     pub(crate) fn restart(&mut self, node: usize) {
@@ -89,7 +91,7 @@ impl Network {
             self.transmit(from, to, bytes);
         }
         if sealed != Sealed::Yes {
-            let hello = self.nodes[from].greet(peer(to));
+            let hello = self.nodes[from].connect(peer(to));
             hello.into_iter().for_each(|hello| self.transmit(from, to, hello.to_vec()));
         }
         if sealed == Sealed::No && !self.nodes[from].wait(peer(to), frame) {
@@ -115,10 +117,10 @@ impl Network {
                 self.arrived.push((from, to, bytes[place].to_vec()));
                 None
             }
-            Ok(Opened::Greeting { reply }) => reply,
+            Ok(Opened::Handshake { reply }) => reply,
             Err(reason) => {
                 self.refusals.push(reason);
-                (reason == Barred::NoSession).then(|| Sealing::unknown(&bytes)).flatten()
+                Sessions::error_reply(&bytes, reason)
             }
         };
         reply.into_iter().for_each(|reply| self.transmit(to, from, reply.to_vec()));
@@ -137,12 +139,11 @@ impl Network {
     /// 100 ms pass.
     pub(crate) fn tick(&mut self) {
         for from in 0..self.nodes.len() {
-            let mut greetings = Vec::new();
-            let send = |to: SocketPeer, greeting: &Greeting| greetings.push((to, greeting.clone()));
-            self.dropped += self.nodes[from].tick(send);
-            for (to, greeting) in greetings {
+            let mut due = Vec::new();
+            self.dropped += self.nodes[from].tick(|to, datagram| due.push((to, datagram)));
+            for (to, datagram) in due {
                 let to = (0..self.nodes.len()).find(|&host| peer(host) == to);
-                self.transmit(from, to.expect("a node"), greeting.to_vec());
+                self.transmit(from, to.expect("a node"), datagram.to_vec());
             }
         }
     }

@@ -1,9 +1,10 @@
 //! Nodes without a key complete a handshake, and then send their frames in plaintext.
 
+use rumormill_core::driver::session::OpenError;
 use rumormill_core::wire::{Malformed, VERSION};
-use rumormill_tokio::sealing::{Barred, Sealing};
 
 use super::network::{Network, label};
+use crate::support::plain_sessions;
 
 /// A frame, as far as sessions look at it.
 const FRAME: &[u8] = &[b'r', b'm', VERSION, 0, 1, 0, 7];
@@ -29,7 +30,7 @@ fn a_restarted_node_gets_a_new_handshake() {
     network.settle();
     (0..16).for_each(|_| network.tick());
     network.settle();
-    network.nodes[1] = Sealing::without_key(label("tests"));
+    network.nodes[1] = plain_sessions(label("tests"));
     network.take_arrived();
     for _ in 0..2 {
         network.send(0, 1, FRAME);
@@ -37,7 +38,7 @@ fn a_restarted_node_gets_a_new_handshake() {
     }
     assert_eq!(
         (network.take_arrived().len(), &network.refusals[..]),
-        (1, &[Barred::NoSession][..])
+        (1, &[OpenError::NoSession][..])
     );
 }
 
@@ -51,11 +52,11 @@ fn nodes_with_another_label_or_a_key_are_refused_with_the_reason() {
         assert_eq!((&network.arrived[..], network.recorded.len()), (&[][..], 1));
         network.refusals
     };
-    let plain = |cluster| Sealing::without_key(label(cluster));
+    let plain = |cluster| plain_sessions(label(cluster));
     let with_key = || Network::new(1).nodes.remove(0);
     assert_eq!(refusals(plain("tests"), plain("others")), [Malformed::Label.into()]);
-    assert_eq!(refusals(with_key(), plain("tests")), [Barred::Encrypted]);
-    assert_eq!(refusals(plain("tests"), with_key()), [Barred::NotEncrypted]);
+    assert_eq!(refusals(with_key(), plain("tests")), [OpenError::Encrypted]);
+    assert_eq!(refusals(plain("tests"), with_key()), [OpenError::NotEncrypted]);
 }
 
 /// Each node sends to all others in turn, as in a cluster of the largest supported size.

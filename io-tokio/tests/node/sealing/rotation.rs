@@ -1,6 +1,7 @@
 //! Replacing the key of a cluster while messages flow.
 
-use rumormill_tokio::sealing::{Barred, KeyRefused, KeyState, Sealing};
+use rumormill_core::driver::session::{KeyState, OpenError, Sessions};
+use rumormill_core::keys::KeyRefused;
 use rumormill_tokio::{KeyId, MAX_KEYS};
 
 use super::network::{Network, ring};
@@ -9,7 +10,7 @@ fn id(key: u8) -> KeyId {
     ring(&[key]).keys()[0].id()
 }
 
-fn states(node: &Sealing) -> Vec<(KeyId, bool, usize)> {
+fn states(node: &Sessions) -> Vec<(KeyId, bool, usize)> {
     let state = |KeyState { id, is_active, sessions }| (id, is_active, sessions);
     node.keys().into_iter().map(state).collect()
 }
@@ -35,11 +36,11 @@ fn the_key_of_a_cluster_is_replaced_without_a_lost_frame() {
     talk(&mut network);
     for step in 0..3 {
         for node in 0..4 {
-            let sealing = &mut network.nodes[node];
+            let sessions = &mut network.nodes[node];
             match step {
-                0 => sealing.install(&ring(&[2]).keys()[0]),
-                1 => sealing.activate(id(2)),
-                _ => sealing.retire(id(1)),
+                0 => sessions.install(&ring(&[2]).keys()[0]),
+                1 => sessions.activate(id(2)),
+                _ => sessions.retire(id(1)),
             }
             .expect("the steps have this order");
             talk(&mut network);
@@ -59,7 +60,7 @@ fn a_node_without_the_next_key_is_reached_with_the_previous_one() {
     network.nodes[0].activate(id(2)).expect("it is installed");
     talk(&mut network);
     assert_eq!(states(&network.nodes[0]), [(id(2), true, 0), (id(1), false, 1)]);
-    assert!(network.refusals.iter().all(|reason| *reason == Barred::UnknownKey { id: id(2) }));
+    assert!(network.refusals.iter().all(|reason| *reason == OpenError::UnknownKey { id: id(2) }));
     // A retired key ends its sessions.
     network.nodes[0].retire(id(1)).expect("it is not active");
     network.take_arrived();
@@ -81,7 +82,7 @@ fn nodes_with_different_active_keys_do_not_replace_their_session_without_end() {
 
 #[test]
 fn an_impossible_change_is_refused() {
-    let mut node = Sealing::new(&ring(&[1]), super::network::label("tests"));
+    let mut node = Network::new(1).nodes.remove(0);
     assert_eq!(node.activate(id(2)), Err(KeyRefused::Unknown { id: id(2) }));
     assert_eq!(node.retire(id(2)), Err(KeyRefused::Unknown { id: id(2) }));
     assert_eq!(node.retire(id(1)), Err(KeyRefused::Active { id: id(1) }));

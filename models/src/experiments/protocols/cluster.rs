@@ -9,6 +9,7 @@ use rumormill_core::protocols::streams;
 use rumormill_core::reach::{DeliveryRequirement, Outcome as End};
 use rumormill_core::stacks::delivery;
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
+use rumormill_core::unstable::stack::standard_stack;
 
 use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::{Clock, Loss, Moment, Network, Observer, PER_TICK, Setting, Simulation};
@@ -45,7 +46,9 @@ impl Experiment for Cluster {
     fn run(&self, seed: u64) -> Outcome {
         let config = Config::default();
         let period = u64::from(config.membership().period.0) * PER_TICK;
-        let node = |me| config.node(me, (me > 0).then_some(0)).expect("the defaults are valid");
+        let node = |me| {
+            standard_stack(&config, me, (me > 0).then_some(0)).expect("the defaults are valid")
+        };
         let nodes = (0..self.nodes).map(node).collect();
         let mut setting = Setting::new(nodes, Clock::Unsynchronised, period, 0);
         let latency = (self.latency * period as f64).round() as u64;

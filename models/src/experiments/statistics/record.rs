@@ -28,6 +28,7 @@ pub struct Record {
 
 /// Why records cannot be merged, or a file holds no valid record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum RecordError {
     /// The run with this number would be recorded twice.
     #[error("run {0} occurs twice")]

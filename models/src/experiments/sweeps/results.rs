@@ -51,6 +51,7 @@ pub struct PointResults {
 
 /// Why shards cannot be merged.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum MergeError {
     /// There are no shards.
     #[error("there is nothing to merge; name the files of all shards")]

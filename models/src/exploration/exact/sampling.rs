@@ -23,7 +23,8 @@ use crate::world::{Action, Application, RunCost, Successors, World, WorldError};
 pub const MAX_ACTIONS: u32 = 10_000_000;
 
 /// Why a random run failed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum SampleError {
     /// The world is invalid.
     #[error(transparent)]

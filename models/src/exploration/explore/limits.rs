@@ -1,7 +1,6 @@
 //! The resource limits, progress reports and errors of an *exploration*: the model checker's search
 //! through all states of a modelled cluster, the *world*.
 
-use std::cell::Cell;
 use std::fmt;
 
 use super::{MAX_PROPERTIES, WorldError};
@@ -81,7 +80,8 @@ impl fmt::Display for Limit {
 
 /// Why an exploration failed. `{:?}` prints the message too, so that it shows when `main` returns
 /// the error.
-#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum ExploreError {
     /// The world is invalid.
     #[error(transparent)]
@@ -92,11 +92,14 @@ pub enum ExploreError {
          {limit} was hit; make the world smaller (docs/worlds.md lists the ways and what each saves) or \
          raise `Limits`"
     )]
+    #[non_exhaustive]
     Incomplete {
         /// How many states were found.
         states: u32,
         /// How many of the found states were not expanded.
         frontier: u32,
+        /// All runs of up to this many steps were explored.
+        depth: u32,
         /// The limit that was hit.
         limit: Limit,
     },
@@ -141,26 +144,6 @@ pub enum ExploreError {
          preserve; set `symmetric` to false, or use a kind of property without fairness"
     )]
     FairnessByName,
-}
-
-thread_local! {
-    /// The error of this thread's latest incomplete exploration, and the depth that it reached. The
-    /// depth is kept here because adding a field to the public error would be a breaking change.
-    static DEPTH: Cell<Option<(ExploreError, u32)>> = const { Cell::new(None) };
-}
-
-impl ExploreError {
-    pub(super) fn with_depth(self, depth: u32) -> Self {
-        DEPTH.set(Some((self, depth)));
-        self
-    }
-
-    /// The depth that an incomplete exploration reached: all runs of up to this many steps were
-    /// explored. Only the thread's latest `Incomplete` error has a depth. Any other error returns
-    /// `None`.
-    pub(crate) fn depth(self) -> Option<u32> {
-        DEPTH.get().filter(|it| it.0 == self).map(|it| it.1)
-    }
 }
 
 impl fmt::Debug for ExploreError {

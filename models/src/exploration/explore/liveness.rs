@@ -25,7 +25,6 @@ pub(super) fn check_property(
     index: usize,
     property: &'static str,
     notion: PropertyKind,
-    must_last: bool,
 ) -> Option<Verdict> {
     let graph = fairness.graph;
     let (holds, evidence) = match notion {
@@ -35,7 +34,7 @@ pub(super) fn check_property(
         PropertyKind::Surely => refuted(avoided(graph, index)),
         PropertyKind::AlmostSurely => refuted(avoided_by_chance(graph, index)),
         PropertyKind::AlmostSurelyIfFair => refuted(avoided_fairly(fairness, index, Since::Start)),
-        PropertyKind::AgainIfFair if must_last => refuted(left_fairly(fairness, index)),
+        PropertyKind::EventuallyAlways => refuted(left_fairly(fairness, index)),
         PropertyKind::AgainIfFair => refuted(avoided_fairly(fairness, index, Since::Ever)),
         PropertyKind::AtLeast(bias) => (is_as_likely(graph, index, bias)?, None),
     };

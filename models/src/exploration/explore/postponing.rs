@@ -9,8 +9,8 @@
 
 use std::collections::BTreeSet;
 
-use super::Exploration;
 use super::fairness::Fairness;
+use super::{Exploration, PropertyKind};
 use crate::world::FairnessConstraint;
 
 impl Exploration {
@@ -66,7 +66,7 @@ impl Exploration {
             return sending.component(fairness);
         }
         let goal = self.graph.where_holds(property);
-        let must_last = self.lasting.contains(&property);
+        let must_last = self.verdicts[property].notion == PropertyKind::EventuallyAlways;
         let within = (0..self.graph.states()).filter(|&it| must_last || !goal[it as usize]);
         fairness.component(within.collect(), &goal)
     }

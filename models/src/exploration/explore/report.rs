@@ -63,12 +63,8 @@ impl Exploration {
                 None => list(&verdict, Evidence::Counterexample),
             }
         }?;
-        let title = title(verdict.property, verdict.notion, self.must_last(&verdict));
+        let title = title(verdict.property, verdict.notion);
         Ok(Report { holds: verdict.holds, title, listing })
-    }
-
-    fn must_last(&self, verdict: &Verdict) -> bool {
-        self.lasting.iter().any(|&index| self.verdicts[index] == *verdict)
     }
 
     /// The verdict under the rules against starvation; `None` if the property assumes no fairness.
@@ -83,7 +79,7 @@ impl Exploration {
         let by_name = || self.verdicts.iter().position(|it| it.property == verdict.property);
         let index = self.verdicts.iter().position(|it| it == verdict).or_else(by_name)?;
         let fairness = Fairness::without_starvation(&self.graph, &self.engine);
-        check_property(fairness, index, verdict.property, verdict.notion, self.must_last(verdict))
+        check_property(fairness, index, verdict.property, verdict.notion)
     }
 }
 

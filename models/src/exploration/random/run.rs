@@ -149,11 +149,12 @@ impl<'a> Run<'a> {
 
     /// The settling phase: continues without faults until each liveness property has held.
     fn settle(mut self) -> Result<Finished, Failure> {
-        use PropertyKind::{AgainIfFair, PossibleFromEverywhere};
         let (target, faults_end) = (self.target, self.steps.len());
         let live = self.checked & target.properties_where(|notion| !notion.is_safety());
-        let again =
-            live & target.properties_where(|it| matches!(it, AgainIfFair | PossibleFromEverywhere));
+        let again = live
+            & target.properties_where(|it| {
+                it.is_recurring() || it == PropertyKind::PossibleFromEverywhere
+            });
         // Wait for the liveness properties that have never held. A recurring property (`again`)
         // must hold after the faults. So wait for it too, unless it holds right now.
         let mut awaited = live & !self.held | again & !self.holding;

@@ -205,15 +205,6 @@ impl Engine {
         test.is_some_and(|test| test(&self.steps().machines, &self.decoded(state)))
     }
 
-    /// Whether a predicate belongs to an "eventually always" property. Such a predicate [sets a
-    /// flag](super::Snapshot::ask_to_last) whenever it runs. So this clears the flag, runs the
-    /// predicate through `evaluate`, and reads the flag.
-    pub(crate) fn must_last(&self, evaluate: impl FnOnce() -> bool) -> bool {
-        self.steps().machines.asked_to_last().set(false);
-        evaluate();
-        self.steps().machines.asked_to_last().get()
-    }
-
     /// Renders the steps.
     pub(crate) fn render_steps(
         &self,

@@ -1,6 +1,5 @@
 //! The errors of building and exploring a *world*, the model checker's model of a cluster.
 
-use std::cell::RefCell;
 use std::fmt;
 
 use super::{MAX_BUDGET, MAX_FORGERIES, MAX_MACHINES, MAX_SYMMETRIC};
@@ -15,11 +14,9 @@ use crate::renaming::Unreadable;
 /// checker detects this by running a node's step twice, for example with the nodes renamed. The
 /// error message then names the event, the difference between the inputs, and both outcomes.
 ///
-/// These details are stored in a thread-local variable, so a later error on the same thread can
-/// overwrite them. To keep them, convert the error to a string at once.
-///
 /// `{:?}` prints the message too, so that it shows when `main` returns the error.
-#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum WorldError {
     /// Too few or too many nodes.
     #[error("a world has 1 to {MAX_MACHINES} nodes, not {0}")]
@@ -73,22 +70,27 @@ pub enum WorldError {
     )]
     NotInLockstep,
     /// A handler is not deterministic, or exceeds a limit on its draws.
-    #[error("{error}{}", details(WorldError::Draws { node: *node, error: *error }))]
+    #[error("{error} ({event})")]
+    #[non_exhaustive]
     Draws {
         /// The node index.
         node: u8,
         /// The cause.
         error: DrawError,
+        /// The event that the node was handling.
+        event: String,
     },
     /// `Setting::anonymous_senders` is set, but a handler's behaviour depends on the sender of a
     /// message.
     #[error(
-        "node {node} acts differently for different senders; set `anonymous_senders` to false{}",
-        details(WorldError::SenderMatters { node: *node })
+        "node {node} acts differently for different senders; set `anonymous_senders` to false ({details})"
     )]
+    #[non_exhaustive]
     SenderMatters {
         /// The node index.
         node: u8,
+        /// The event, and how the outcomes differ.
+        details: String,
     },
     /// A symmetric world without interchangeable nodes.
     #[error(
@@ -120,22 +122,26 @@ pub enum WorldError {
     /// A handler or the application distinguishes interchangeable nodes by name.
     #[error(
         "node {node} acts differently when interchangeable nodes are renamed; treat them alike, \
-         or set `symmetric` to false{}",
-        details(WorldError::NamesMatter { node: *node })
+         or set `symmetric` to false ({details})"
     )]
+    #[non_exhaustive]
     NamesMatter {
         /// The node index.
         node: u8,
+        /// The event, and how the outcomes differ.
+        details: String,
     },
     /// A handler or the application depends on the order of a list that is marked as a set.
     #[error(
         "node {node} acts differently when a list that is marked as a set is in another order; \
-         ignore the order, or also mark the list that is derived from it with `as_set`{}",
-        details(WorldError::OrderMatters { node: *node })
+         ignore the order, or also mark the list that is derived from it with `as_set` ({details})"
     )]
+    #[non_exhaustive]
     OrderMatters {
         /// The node index.
         node: u8,
+        /// The event, and how the outcomes differ.
+        details: String,
     },
     /// A value does not survive serialisation and deserialisation.
     #[error(
@@ -143,27 +149,6 @@ pub enum WorldError {
          with nodes renamed; check its `Serialize` and `Deserialize`"
     )]
     Unreadable,
-}
-
-thread_local! {
-    /// The thread's latest error that has details, together with their text. `WorldError` is
-    /// `Copy`, so it cannot hold the text itself.
-    static DETAILS: RefCell<Option<(WorldError, String)>> = const { RefCell::new(None) };
-}
-
-/// The details of the error, as a suffix for its message.
-fn details(error: WorldError) -> String {
-    DETAILS.with_borrow(|latest| match latest {
-        Some((known, details)) if *known == error => format!(" ({details})"),
-        _ => String::new(),
-    })
-}
-
-impl WorldError {
-    pub(crate) fn with_details(self, details: String) -> Self {
-        DETAILS.set(Some((self, details)));
-        self
-    }
 }
 
 impl fmt::Debug for WorldError {

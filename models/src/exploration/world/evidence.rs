@@ -9,4 +9,3 @@ pub(super) mod growth;
 pub(super) mod listing;
 pub(super) mod reconstruct;
 pub(super) mod render;
-pub(super) mod story;

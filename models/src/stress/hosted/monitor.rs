@@ -176,8 +176,8 @@ impl<'a> Monitor<'a> {
         let (answers, waiting) = (&self.callers.answers, self.callers.waiting(processes));
         let values = self.target.evaluate(&nodes, &self.made, answers, waiting);
         for (index, holds) in values.into_iter().enumerate() {
-            let Claim { kind, must_last, .. } = self.claims[index];
-            if must_last && !holds && self.held[index] {
+            let kind = self.claims[index].kind;
+            if self.claims[index].must_last() && !holds && self.held[index] {
                 self.lapse(index)?;
             }
             let counts = match kind {
@@ -186,7 +186,9 @@ impl<'a> Monitor<'a> {
                     return Err((Invariant::Hosted, "it does not hold".into()));
                 }
                 PropertyKind::Always | PropertyKind::Sometimes => true,
-                PropertyKind::AgainIfFair | PropertyKind::PossibleFromEverywhere => is_final,
+                PropertyKind::AgainIfFair
+                | PropertyKind::EventuallyAlways
+                | PropertyKind::PossibleFromEverywhere => is_final,
                 _ => all_run,
             };
             self.held[index] |= holds && counts;
@@ -246,12 +248,12 @@ impl<'a> Monitor<'a> {
         let (violated, obstacle) = match (absent, blocked, (0..self.claims.len()).find(is_open)) {
             (Some(node), ..) => (None, format!("n{node} has not started the protocol")),
             (_, Some(node), _) => (None, format!("n{node} has no room for a request")),
-            (.., Some(index)) if self.claims[index].must_last => {
+            (.., Some(index)) if self.claims[index].must_last() => {
                 (Some(index), "it does not hold".into())
             }
             (.., Some(index)) => (Some(index), "it has not held".into()),
             _ => {
-                let default = self.claims.iter().any(|it| it.must_last).then_some(MINUTE);
+                let default = self.claims.iter().any(Claim::must_last).then_some(MINUTE);
                 let time = self.check.observe_for.or(default).unwrap_or_default();
                 return Ok(time.saturating_sub(waited - *self.settled_since.get_or_insert(waited)));
             }

@@ -82,7 +82,7 @@ impl fmt::Display for Counterexample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, violation, property, found, scenario, steps, states } = self;
         match property {
-            Some(it) => writeln!(f, "✗ {}", title(it.name, it.kind, it.must_last))?,
+            Some(it) => writeln!(f, "✗ {}", title(it.name, it.kind))?,
             None => writeln!(f, "✗ {}", violation.invariant)?,
         }
         let (nodes, length) = (found.nodes, count(found.steps.len() as u64, "step"));

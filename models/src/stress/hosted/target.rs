@@ -31,8 +31,12 @@ pub(crate) type Seen = Option<Box<dyn Any>>;
 pub(crate) struct Claim {
     pub(super) name: &'static str,
     pub(super) kind: PropertyKind,
-    /// Whether the property is an "eventually always" property.
-    pub(super) must_last: bool,
+}
+
+impl Claim {
+    pub(super) fn must_last(&self) -> bool {
+        self.kind == PropertyKind::EventuallyAlways
+    }
 }
 
 /// The protocol under test, with a list of requests and a list of properties. The methods refer to
@@ -99,11 +103,10 @@ impl<X: Protocol<SocketPeer>> Typed<X> {
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
     fn properties(&self) -> Vec<Claim> {
-        let linearizable =
-            Claim { name: LINEARIZABLE, kind: PropertyKind::Always, must_last: false };
+        let linearizable = Claim { name: LINEARIZABLE, kind: PropertyKind::Always };
         self.properties
             .iter()
-            .map(|it| Claim { name: it.name, kind: it.kind, must_last: it.must_last })
+            .map(|it| Claim { name: it.name, kind: it.kind })
             .chain(self.calls.specification.iter().map(|_| linearizable))
             .collect()
     }

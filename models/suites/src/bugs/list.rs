@@ -6,18 +6,17 @@
 mod adoption;
 mod ages;
 mod averaging;
-mod broadcast_stack;
 mod collecting;
 mod currency;
 mod cyclon;
 mod departure;
+mod former_stacks;
 mod gauges;
 mod handover;
 mod handshake;
 mod key_rotation;
 mod lifecycle;
 mod map;
-mod member;
 mod membership;
 mod negotiation;
 mod neighbors;
@@ -57,7 +56,7 @@ pub struct Bug {
 const BY_PROTOCOL: &[&[Bug]] = &[
     renyi_erdos::BUGS,
     periodic_gossip::BUGS,
-    broadcast_stack::BUGS,
+    former_stacks::BUGS,
     neighbors::BUGS,
     random_walk::BUGS,
     adoption::BUGS,
@@ -65,7 +64,6 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     search::BUGS,
     averaging::BUGS,
     sampling::BUGS,
-    member::BUGS,
     streams::BUGS,
     path::BUGS,
     reach::BUGS,

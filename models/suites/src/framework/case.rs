@@ -16,8 +16,8 @@ use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict
 use rumormill_models::stateright::Search;
 use rumormill_models::world::{Application, Setting, World, WorldBuilder, WorldError};
 
+use super::assumptions::assumptions;
 use super::exact::{self, ExactReport, Format, Questions};
-use super::released_names::released;
 use super::report::{Evidence, PropertyReport, Report, SecondOpinion, SuiteError};
 
 /// The inputs for a model: its nodes, network and faults, and the properties to check.
@@ -120,6 +120,7 @@ impl Name<'_> {
         Ok(ExactReport {
             suite: self.name.into(),
             about: self.about.into(),
+            assumptions: assumptions(space.scheduler()),
             nodes: space.size(),
             states: graph.states() as usize,
             choices: graph.choices(),
@@ -141,6 +142,7 @@ impl Name<'_> {
         Report {
             suite: self.name.into(),
             about: self.about.into(),
+            assumptions: assumptions(space.scheduler()),
             nodes: space.size(),
             states,
             transitions,
@@ -197,7 +199,7 @@ impl Name<'_> {
             }
         });
         Ok(PropertyReport {
-            name: released(claim),
+            name: claim,
             claim,
             notion: notion.to_string(),
             holds,

@@ -17,7 +17,6 @@ use rumormill_models::space::{PropertyInfo, Space};
 use rumormill_models::world::{Scheduler, Successors, WorldError};
 use serde::Serialize;
 
-use super::released_names::released;
 use super::report::SuiteError;
 
 /// Options of an exact analysis: what to compute about a model.
@@ -57,6 +56,8 @@ pub struct ExactReport {
     pub suite: String,
     /// The description of the suite.
     pub about: String,
+    /// The [assumptions](crate::Suite::assumptions) on which the results rest.
+    pub assumptions: Vec<String>,
     /// The number of nodes.
     pub nodes: u8,
     /// The number of reachable states.
@@ -84,9 +85,9 @@ pub struct ExactReport {
 /// The exact results for one reachability goal.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Goal {
-    /// The stable name of the property, for programs.
+    /// The name of the property that defines the goal, which is its claim.
     pub goal: &'static str,
-    /// The description of the property, for people.
+    /// The one-line description of the property.
     pub claim: &'static str,
     /// The goal's label in an exported model.
     pub label: String,
@@ -210,7 +211,7 @@ pub(crate) fn ask(
         ByRound { round: paid + offset.unwrap_or(0), probability }
     });
     Ok(Goal {
-        goal: released(claims[property].name),
+        goal: claims[property].name,
         claim: claims[property].name,
         label: format!("goal_{number}"),
         verdicts: verdicts.collect(),

@@ -26,8 +26,6 @@ pub(crate) const FORWARDS_ONCE: &str = "each node forwards a rumor at most once"
 pub(crate) const FEW_MESSAGES: &str = "at most N x fanout messages are sent";
 pub(crate) const ENDS: &str = "the broadcast ends: no message is in flight any more";
 pub(crate) const BOUNDED: &str = "the buffer is bounded, and holds no rumor twice";
-const VACUOUSLY_BOUNDED: &str =
-    "vacuous: buffers and views are bounded, but there is no buffer, and no view changes";
 pub(crate) const RESTS: &str = "the gossip ends: no node spreads the rumor any more";
 pub(crate) const FORGIVES: &str = "a useful period resets the count of useless periods";
 pub(crate) const TOGETHER: &str =
@@ -140,11 +138,6 @@ pub(crate) fn bounded<X: Spreads>(buffer: usize) -> Claim<X> {
             is_within_bounds(&local.node.neighborhood) && buffered <= buffer && distinct
         })
     })
-}
-
-/// Keeps the released name of [`bounded`] in the suites of a protocol that cannot violate it.
-pub(crate) fn vacuously_bounded<X: Spreads>() -> Claim<X> {
-    Claim { name: VACUOUSLY_BOUNDED, ..bounded(0) }
 }
 
 pub(crate) fn cools<X: Spreads>(periods: u8) -> Claim<X> {

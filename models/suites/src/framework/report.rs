@@ -11,14 +11,10 @@ use rumormill_models::world::ExecutionError;
 use rumormill_models::world::WorldError;
 use serde::Serialize;
 
-use super::released_names::released;
 use crate::Bug;
 
 /// The value of [`SecondOpinion::search`] for the cross-check of liveness (`surely`) properties.
 pub(super) const LIVENESS_SEARCH: &str = "liveness as safety";
-
-/// The beginning of the claim of each [vacuous](PropertyReport::is_vacuous) property.
-const VACUOUS: &str = "vacuous: ";
 
 /// An error that prevents a suite from running.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +43,8 @@ pub struct Report {
     pub suite: String,
     /// The description of the suite.
     pub about: String,
+    /// The [assumptions](crate::Suite::assumptions) on which the results rest.
+    pub assumptions: Vec<String>,
     /// The number of nodes.
     pub nodes: u8,
     /// The number of reachable states.
@@ -100,9 +98,9 @@ pub struct Report {
 /// The result of a property.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct PropertyReport {
-    /// The stable name of the property, for programs.
+    /// The name of the property, which is its claim.
     pub name: &'static str,
-    /// The description of the property, for people. The wording may change between releases.
+    /// The one-line description of the property. The wording may change between releases.
     pub claim: &'static str,
     /// The kind of property, such as `always`, `sometimes` or `surely`.
     pub notion: String,
@@ -112,8 +110,7 @@ pub struct PropertyReport {
     /// expected to fail.
     pub is_to_hold: bool,
     /// A seeded bug that this property catches, in a function that this suite runs. It proves that
-    /// the property can fail. `None` for a [vacuous](Self::is_vacuous) property, and for the
-    /// algorithms as printed, which have no seeded bugs.
+    /// the property can fail. `None` for the algorithms as printed, which have no seeded bugs.
     pub catches: Option<Catch>,
     /// A counterexample to the property, or a run that satisfies a `sometimes` property. `None` if
     /// no single run demonstrates the verdict.
@@ -175,7 +172,7 @@ pub struct BugReport {
     pub right: &'static str,
     /// The code with the bug.
     pub wrong: &'static str,
-    /// The name of the property that must catch the bug.
+    /// The name of the property that must catch the bug, which is its claim.
     pub property: &'static str,
     /// The description of the property that must catch the bug.
     pub claim: &'static str,
@@ -191,13 +188,6 @@ impl PropertyReport {
     #[must_use]
     pub fn is_as_claimed(&self) -> bool {
         self.holds == self.is_to_hold && self.replays()
-    }
-
-    /// Returns whether the property holds only because its suite cannot violate it. Such a
-    /// property is no evidence. It is listed only for programs that look for its released name.
-    #[must_use]
-    pub fn is_vacuous(&self) -> bool {
-        self.holds && self.claim.starts_with(VACUOUS)
     }
 
     fn replays(&self) -> bool {
@@ -222,8 +212,7 @@ impl BugReport {
         let &Bug { name, thought, file, right, wrong } = bug;
         let caught = found.as_ref().is_some_and(|property| !property.holds);
         let evidence = found.and_then(|property| property.evidence);
-        let property = released(claim);
-        Self { bug: name, thought, file, right, wrong, property, claim, caught, evidence }
+        Self { bug: name, thought, file, right, wrong, property: claim, claim, caught, evidence }
     }
 
     /// Whether the bug was caught, and its counterexample replays.
@@ -240,9 +229,7 @@ impl Report {
     #[must_use]
     pub fn compared(&self, opinion: &SecondOpinion) -> String {
         let of_kind = |kind: PropertyKind| {
-            self.properties
-                .iter()
-                .filter(move |it| !it.is_vacuous() && it.notion == kind.to_string())
+            self.properties.iter().filter(move |it| it.notion == kind.to_string())
         };
         let counted = |kind| {
             let count = of_kind(kind).count();

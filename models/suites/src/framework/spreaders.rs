@@ -2,10 +2,9 @@
 //! protocols' mutated copies in `crate::bugs` implement these traits too.
 
 use bytes::Bytes;
-use rumormill_core::protocols::fixed_size::FixedSize;
 use rumormill_core::protocols::{periodic_gossip, renyi_erdos};
 use rumormill_core::rumor::Notice;
-use rumormill_core::{Protocol, Ticks, seen::Memory, stacks};
+use rumormill_core::{Protocol, Ticks, seen::Memory};
 use rumormill_models::ModelPeer;
 
 use crate::bugs;
@@ -29,11 +28,6 @@ pub(crate) trait RenyiErdos: Spreads {
 /// A [`periodic_gossip`] protocol.
 pub(crate) trait PeriodicGossip: Spreads {
     fn with(settings: periodic_gossip::Settings) -> Self;
-}
-
-/// A `stacks::broadcast` stack.
-pub(crate) trait Stacked: Spreads {
-    fn with(size: u32, forward: renyi_erdos::Settings, repair: periodic_gossip::Settings) -> Self;
 }
 
 macro_rules! renyi_erdos {
@@ -75,37 +69,8 @@ macro_rules! periodic_gossip {
     )+};
 }
 
-macro_rules! stacked {
-    ($($($module:ident)::+),+) => {$(
-        impl Spreads for $($module)::+::Broadcast<ModelPeer> {
-            fn start(payload: Bytes) -> Self::Request {
-                $($module)::+::Request::broadcast(payload)
-            }
-
-            fn buffered(&self) -> (usize, bool) {
-                self.repair.buffered()
-            }
-        }
-
-        impl Stacked for $($module)::+::Broadcast<ModelPeer> {
-            fn with(
-                size: u32,
-                forward: renyi_erdos::Settings,
-                repair: periodic_gossip::Settings,
-            ) -> Self {
-                Self {
-                    size: FixedSize { size },
-                    forward: RenyiErdos::with(forward),
-                    repair: PeriodicGossip::with(repair),
-                }
-            }
-        }
-    )+};
-}
-
 renyi_erdos!(renyi_erdos, bugs::renyi_erdos);
 periodic_gossip!(periodic_gossip, bugs::periodic_gossip);
-stacked!(stacks::broadcast, bugs::broadcast);
 
 /// Settings for a duplicate filter that tracks up to four origins, and never forgets one.
 pub(crate) const FOR_EVER: Memory = Memory { origins: 4, forget_after: None };

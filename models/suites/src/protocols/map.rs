@@ -25,8 +25,7 @@ use crate::bugs;
 use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
 use properties::{
-    At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, VACUOUSLY_GONE,
-    VACUOUSLY_ORDERED, properties,
+    At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
 };
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
@@ -234,7 +233,7 @@ fn split<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let shared = Disk::blank().written(0xa, &[put("a"), put("b"), put("c")]);
     let disks =
         [shared.written(0xb, &[put("b"), put("c")]), shared.written(0xc, &[put("a"), delete("a")])];
-    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE, CONVERGED, PURGED]);
+    let mut case = case(&disks, &settings(), &[KEPT, GONE, CONVERGED, PURGED]);
     case.setting.faults.duplication = Fault::AtMost(1);
     case
 }
@@ -268,7 +267,7 @@ fn pipelined<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
 /// Node 1 begins a pass with node 0, and may give it up for a pass with node 2.
 fn switched<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let disks = [origin().written(0xb, &[put("b")]), Disk::blank(), origin()];
-    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, VACUOUSLY_GONE]);
+    let mut case = case(&disks, &settings(), &[KEPT]);
     case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
     case.setting.first_requests = vec![(ModelPeer(0), Request::Compare(ModelPeer(1)))];
     case.setting.requests = vec![(ModelPeer(1), Request::Switch(ModelPeer(2)))];
@@ -343,7 +342,7 @@ impl<X: Protocol<ModelPeer>> IntoModel for Restarting<X> {
 }
 
 fn wiped<X: Protocol<ModelPeer>>() -> Restarting<X> {
-    let claims = [KEPT, VACUOUSLY_ORDERED, VACUOUSLY_GONE, CONVERGED, PURGED];
+    let claims = [KEPT, CONVERGED, PURGED];
     let case = case(&[origin(), Disk::blank()], &settings(), &claims);
     Restarting { case, backup: Some(Disk::blank()) }
 }
@@ -357,14 +356,14 @@ fn restart(backup: Option<Disk>) -> Restarting<Machine> {
 
 fn cloned() -> Restarting<Machine> {
     let disks = [origin().written(0xb, &[delete("a")]), origin(), origin()];
-    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE]);
+    let mut case = case(&disks, &settings(), &[KEPT, GONE]);
     stop_after(2, &mut case);
     Restarting { case, backup: Some(origin()) }
 }
 
 fn late() -> Case<Host<Machine>, ()> {
     let disks = [origin().written(0xb, &[delete("a")]), origin().written(0xc, &[put("b")])];
-    let mut case = case(&disks, &settings(), &[KEPT, VACUOUSLY_ORDERED, GONE]);
+    let mut case = case(&disks, &settings(), &[KEPT, GONE]);
     case.setting.scheduler = Scheduler::Asynchronous { in_flight: 2 };
     stop_after(2, &mut case);
     case

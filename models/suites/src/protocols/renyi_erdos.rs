@@ -16,7 +16,7 @@ use crate::framework::case::Case;
 use crate::framework::properties::{
     ALL_DELIVER, AT_MOST_ONCE, DELIVERED_AGAIN, ENDS, FEW_MESSAGES, FORWARDS_ONCE, ONE_NEVER,
     ONLY_BROADCAST, all_deliver, at_most_once, delivered_again, ends, few_messages, forwards_once,
-    one_never_delivers, only_broadcast, vacuously_bounded,
+    one_never_delivers, only_broadcast,
 };
 use crate::framework::spreaders::{RenyiErdos, covering};
 
@@ -109,7 +109,6 @@ fn reliable<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
             few_messages(u32::from(nodes) * fanout),
             ends(1),
             all_deliver(PropertyKind::Surely, 1),
-            vacuously_bounded(),
         ],
     }
 }
@@ -148,13 +147,8 @@ fn numbered<X: RenyiErdos>() -> Case<X, Witness> {
     setting.first_requests.push((second.0, X::start(second.1.clone())));
     setting.application = Witness::default();
     let asked = vec![(ModelPeer(0), payload()), second];
-    let properties = vec![
-        only_broadcast(asked),
-        at_most_once(),
-        ends(0),
-        all_deliver(PropertyKind::Surely, 2),
-        vacuously_bounded(),
-    ];
+    let properties =
+        vec![only_broadcast(asked), at_most_once(), ends(0), all_deliver(PropertyKind::Surely, 2)];
     Case { setting, properties }
 }
 
@@ -170,7 +164,6 @@ fn lossy<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
         forwards_once(1),
         few_messages(u32::from(nodes) * 2),
         one_never_delivers(),
-        vacuously_bounded(),
     ];
     Case { setting, properties }
 }
@@ -193,8 +186,7 @@ fn coin<X: RenyiErdos>() -> Case<X, Witness> {
     setting.first_requests = std::mem::take(&mut setting.requests);
     setting.application = Witness::default();
     let as_computed = Bias::new(4943, 8192).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
-    let properties =
-        vec![at_most_once(), all_deliver(as_computed, 1), ends(0), vacuously_bounded()];
+    let properties = vec![at_most_once(), all_deliver(as_computed, 1), ends(0)];
     Case { setting, properties }
 }
 
@@ -206,8 +198,7 @@ fn forgetting<X: RenyiErdos>() -> Case<X, Witness> {
     let second = (ModelPeer(1), Bytes::from_static(b"b"));
     setting.requests.push((second.0, X::start(second.1.clone())));
     let asked = vec![(ModelPeer(0), payload()), second];
-    let properties =
-        vec![only_broadcast(asked), at_most_once(), forwards_once(2), vacuously_bounded()];
+    let properties = vec![only_broadcast(asked), at_most_once(), forwards_once(2)];
     Case { setting, properties }
 }
 

@@ -2,6 +2,7 @@
 //! has two modes, and both are checked. With a *partial view*, a node knows only a few neighbours.
 //! With the *member list*, it knows all members.
 
+mod fixtures;
 mod requests;
 
 use rumormill_core::protocols::membership::{self, Membership, Profile};
@@ -23,7 +24,7 @@ use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Local, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use super::member::{self, DELIVERED, FOUND, GUESS, MARGIN, Received, SAMPLED, SIZED, title};
+use self::fixtures::{DELIVERED, FOUND, GUESS, MARGIN, Received, SAMPLED, SIZED, title};
 use crate::Suite;
 use crate::bugs;
 use crate::framework::case::Case;
@@ -180,15 +181,15 @@ pub(super) fn machine(neighbors: Provider<ModelPeer>) -> Machine {
         silence: Millionths::ZERO,
         keys: 1,
     };
-    Standard::new(neighbors, Delivery::new(streams, reach), Search::new(member::search()))
+    Standard::new(neighbors, Delivery::new(streams, reach), Search::new(fixtures::search()))
 }
 
 /// Creates a node with a partial view and the seeds `contacts`. For size estimation, nodes elect a
 /// leader by drawing random numbers (tickets). `tickets` is how many different numbers can be
 /// drawn.
 fn over_overlay(contacts: &[ModelPeer], tickets: u32) -> Machine {
-    let overlay = Overlay::new(member::overlay(), contacts.to_vec());
-    let census = SizeEstimator::new(member::census(tickets), 0);
+    let overlay = Overlay::new(fixtures::overlay(), contacts.to_vec());
+    let census = SizeEstimator::new(fixtures::census(tickets), 0);
     // The rendezvous layer keeps contacting the seeds, and these messages would multiply the
     // states. It has its own suite, so give it no seeds here.
     let rendezvous = Rendezvous::new(Ticks(1), []);

@@ -35,8 +35,6 @@ fn every_interval_contains_the_exact_answer() {
         ),
         ("renyi-erdos-lossy-3", "budgets of losses and copies; a crash, also within a step"),
         ("reach-sample-4", "a claim that may be false"),
-        ("stack-3", "two layers, one loss"),
-        ("stack-racing-3", "a network that is full"),
     ];
     let mut estimates = 0;
     for (suite, about) in suites {

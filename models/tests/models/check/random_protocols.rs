@@ -242,7 +242,12 @@ fn verdict(check: &Check, result: &Result<Summary, CheckError>) -> Option<bool> 
             check.replay(run.trace()).expect("it replays");
             Some(false)
         }
-        Err(CheckError::Explore(_) | CheckError::Undecided { .. } | CheckError::NoRoom) => None,
+        Err(
+            CheckError::Explore(_)
+            | CheckError::Incomplete(_)
+            | CheckError::Undecided { .. }
+            | CheckError::NoRoom,
+        ) => None,
         Err(error) => panic!("{error}"),
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rumormill_core::{Context, Never, Protocol, Ticks};
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::{ExploreError, Limits};
+use rumormill_models::explore::Limits;
 use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
@@ -225,7 +225,7 @@ fn an_error_at_a_limit_gives_the_depth_and_advice() {
             .limits(Limits { states, ..Limits::default() })
     };
     let error = check(u32::MAX, 100).explore().expect_err("the states are endless");
-    assert!(matches!(error, CheckError::Explore(ExploreError::Incomplete { .. })));
+    assert!(matches!(error, CheckError::Incomplete(_)));
     has_parts(error.to_string(), &["limit of 100 states", "with `bound`", "with `sample`"]);
     // The initial state has two successors: either node starts.
     let error = check(u32::MAX, 2).explore().expect_err("a limit");

@@ -4,7 +4,6 @@ use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
 use rumormill_core::protocols::renyi_erdos::RenyiErdos;
 use rumormill_core::rand::SeedableRng;
 use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::stacks::broadcast::{self as stack, Broadcast};
 use rumormill_core::{FromRng, Neighborhood, Node, Protocol};
 use rumormill_models::ModelPeer;
 use rumormill_models::simulate::{Clock, Informed, Setting, Simulation};
@@ -14,6 +13,7 @@ use rumormill_models::world::{Action, Kind, Scheduler, World, group};
 use crate::simulate::support::{
     SPAN, broadcast_settings, delivers, gossip, gossip_settings, mean_and_error, publish, tell_all,
 };
+use crate::stacked::{RepairedFlood, broadcast};
 
 const CYCLES: usize = 12;
 
@@ -98,10 +98,10 @@ fn cycles_are_those_of_the_explorer_to_the_last_byte() {
 fn cycles_of_a_stack_are_those_of_the_explorer() {
     let (forward, repair) = (broadcast_settings(5, 1), gossip_settings(Mode::PushPull, 1));
     for seed in 0..20 {
-        let ours = Broadcast::new(5, forward.clone(), repair.clone());
-        let ours = simulated(5, &ours, vec![(1, stack::Request::broadcast("a".into()))], seed);
-        let theirs = Broadcast::new(5, forward.clone(), repair.clone());
-        let request = stack::Request::broadcast("a".into());
+        let ours = RepairedFlood::new(forward.clone(), repair.clone());
+        let ours = simulated(5, &ours, vec![(1, broadcast("a".into()))], seed);
+        let theirs = RepairedFlood::new(forward.clone(), repair.clone());
+        let request = broadcast("a".into());
         assert_eq!(ours, explored(5, &theirs, vec![(ModelPeer(1), request)], seed));
     }
 }

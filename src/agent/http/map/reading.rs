@@ -21,7 +21,6 @@ const PREVIEWED: usize = 256;
 impl Exchange {
     pub(in crate::agent::http) async fn get(mut self, key: &str) -> Result<Response, Failure> {
         let refuse_stale = self.query.refuse_stale()?;
-        self.query.finish()?;
         Write::delete(key).validate()?;
         let lookup = self.service.get(&Get { key: key.into(), refuse_stale }).await?;
         let response = match lookup.item {
@@ -41,7 +40,7 @@ impl Exchange {
         let limit = query.take("limit")?;
         let after = query.take::<String>("after")?.unwrap_or_default();
         let is_preview = query.flag("preview")?;
-        let prefix = query.into_prefix()?;
+        let prefix = query.prefix()?;
         let encode = if is_preview { preview } else { |item| line(&Item::from(item)) };
         let mark = service.check_map(refuse_stale).await?;
         let start = format!("{{\"synchronized\":{},\"items\":[\n", mark.synchronized);
@@ -61,7 +60,7 @@ impl Exchange {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
         let allows_stale = query.flag("allow_stale")?;
-        let prefix = query.into_prefix()?;
+        let prefix = query.prefix()?;
         if allows_stale && refuse_stale {
             return Err(Failure::invalid("give either allow_stale or refuse_stale"));
         }
@@ -85,7 +84,7 @@ impl Exchange {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
         let freshness = query.flag("freshness")?;
-        let request = Watch { prefix: query.into_prefix()?, freshness, refuse_stale };
+        let request = Watch { prefix: query.prefix()?, freshness, refuse_stale };
         let changes = service.watch(request, Framing::EVENTS).await?;
         let mark = changes.mark.clone();
         Ok(with_mark(stream(EVENTS, changes, service), &mark))

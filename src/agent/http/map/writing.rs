@@ -47,7 +47,7 @@ impl Exchange {
 
     pub(in crate::agent::http) async fn delete_prefix(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
-        let prefix = query.take("prefix")?.unwrap_or_default();
+        let prefix = query.prefix()?;
         let everything = query.flag("everything")?;
         let request = DeletePrefix { prefix, everything, wanted: query.into_requirement()? };
         Ok(outcome(service.delete_prefix(&request).await?, Vec::new()))

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use super::{Named, members};
 use crate::agent::protocol::text::printable;
 use crate::cluster::reachability::Reachability;
-use crate::cluster::reachability::Untested::{Busy, Failed, Silent, Unsupported};
+use crate::cluster::reachability::Untested::{Busy, Failed, Silent};
 
 /// The most members that one sentence names.
 const NAMED: usize = 5;
@@ -84,11 +84,6 @@ fn without_result(result: &Reachability) -> impl Iterator<Item = String> {
         naming("listed as failed, and silent:", members(result, Failed), if_failed),
         naming("remembered, but absent:", result.absent.iter().map(Named::from), if_absent),
         naming("not tested, because another test is running:", members(result, Busy), if_busy),
-        naming(
-            "not tested, because of an earlier release:",
-            members(result, Unsupported),
-            "upgrade to test",
-        ),
     ]
     .into_iter()
     .flatten()

@@ -26,8 +26,8 @@ impl FreshnessFlag {
         Ok(())
     }
 
-    /// Like `check`, for a read of the map. Nodes of earlier releases report only `synchronized`,
-    /// without a cause.
+    /// Like `check`, for a read of the map. The mark has no cause if the cause has ended during
+    /// the read.
     pub(crate) fn check_map(self, mark: &MapMark) -> Result<()> {
         if mark.synchronized || self.refuse_stale {
             return self.check(mark.stale.as_ref());

@@ -187,11 +187,6 @@ impl Connection {
     }
 
     fn refusal(&self, reason: &str) -> anyhow::Error {
-        for (field, flag) in [("refuse_stale", "--refuse-stale"), ("freshness", "--freshness")] {
-            if reason.starts_with(&format!("unknown field `{field}`")) {
-                return OtherRelease::Lacks(flag).into();
-            }
-        }
         match ["unknown variant", "unknown field"].iter().any(|it| reason.starts_with(it)) {
             true => unexpected(),
             false => anyhow!("the node at {} refuses: {reason}", self.node),
@@ -247,16 +242,8 @@ fn is_queue_full(node: SocketAddr, error: &io::Error) -> bool {
         && local_nodes().is_ok_and(|nodes| nodes.iter().any(|(it, _)| *it == node))
 }
 
-/// The node does not understand a request, or the command does not understand its response.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum OtherRelease {
-    #[error("the node runs another release; use the `rumormill` command of that release")]
-    Incompatible,
-    #[error("the node runs another release, which lacks {0}; upgrade the node, or omit the flag")]
-    Lacks(&'static str),
-}
-
-/// The error for a response that does not match the request.
+/// The error for a request that the node does not understand, or a response that does not match
+/// the request.
 pub(crate) fn unexpected() -> anyhow::Error {
-    OtherRelease::Incompatible.into()
+    anyhow!("the node runs another release; use the `rumormill` command of that release")
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use rumormill::agent::protocol::selection::{Named, Selection};
 
 use super::freshness::FreshnessFlag;
-use crate::command::support::confirmation::{some_of, uncounted, unsupported};
+use crate::command::support::confirmation::{some_of, uncounted};
 use crate::command::support::numbers::{count, counted};
 use crate::command::support::parse::{duration, tag};
 use crate::command::support::tags;
@@ -52,8 +52,7 @@ pub(crate) fn coverage(answered: usize, remark: &str, silent: &[Named], failed: 
     if !silent.is_empty() {
         sentence += &format!("; silent: {}", some_of(&names(silent)));
     }
-    let lacking = Vec::from_iter(silent.iter().filter(|it| it.unsupported).cloned());
-    sentence + &unsupported(&names(&lacking)) + &uncounted(failed)
+    sentence + &uncounted(failed)
 }
 
 /// The names of members, or their addresses, in order.

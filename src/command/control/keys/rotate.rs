@@ -14,8 +14,8 @@ use rumormill::agent::protocol::keys::Rotation;
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::request::{Rotate, Secret};
 use rumormill::agent::protocol::status::{Member, State};
-use rumormill::node::rotation::Progress;
-use rumormill::node::{KeyId, KeyRing};
+use rumormill::node::{KeyId, read_key_file};
+use rumormill::protocols::key_rotation::Progress;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -67,8 +67,7 @@ pub(super) struct Arguments {
 
 /// The member lists in a node's status. `absent` and `departed` hold members that are no longer in
 /// `members`, but that the node still remembers.
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Deserialize)]
 struct Known {
     members: Vec<Member>,
     absent: Vec<Member>,
@@ -78,7 +77,7 @@ struct Known {
 impl Arguments {
     fn order(&self) -> Result<Rotate> {
         let Self { to, without, without_failed, .. } = self;
-        let key = self.file.as_deref().map(KeyRing::read).transpose()?;
+        let key = self.file.as_deref().map(read_key_file).transpose()?;
         if key.as_ref().is_some_and(|ring| ring.keys().len() > 1) {
             bail!("the file has several keys; give one with the next key alone");
         }

@@ -57,8 +57,7 @@ pub(super) struct Import {
 /// The part of a node's status that an import needs.
 #[derive(Deserialize)]
 struct Status {
-    /// `None` if the node runs an earlier release, which has no map.
-    map: Option<Usage>,
+    map: Usage,
 }
 
 #[derive(Deserialize)]
@@ -142,7 +141,7 @@ fn read(
 
 async fn usage(node: &mut Connection) -> Result<Usage> {
     match node.ask(&Request::Status(Nothing {})).await? {
-        Answer::Status(Status { map: Some(usage) }) => Ok(usage),
+        Answer::Status(Status { map }) => Ok(map),
         _ => Err(unexpected()),
     }
 }

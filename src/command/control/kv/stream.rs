@@ -11,7 +11,7 @@ use super::Selection;
 use super::format::row;
 use crate::command::Outcome;
 use crate::command::control::common::freshness::FreshnessFlag;
-use crate::command::control::common::local::{Connection, OtherRelease, Target};
+use crate::command::control::common::local::{Connection, Target};
 use crate::command::control::common::payload::json;
 use crate::command::support::output::{self, log_info, printable, while_read, writable};
 
@@ -55,19 +55,12 @@ pub(super) async fn watch(
     prints_marks: bool,
     json: bool,
 ) -> Result<Outcome> {
-    let open = async |freshness| {
-        let mut node = target.connect().await?;
-        let prefix = keys.prefix.clone().unwrap_or_default();
-        let refuse_stale = keys.freshness.refuse_stale;
-        node.write(&Request::Watch(Watch { prefix, freshness, refuse_stale })).await?;
-        next(&mut node).await.map(|first| (node, first))
-    };
-    // Request freshness events, which drive the warnings. Earlier releases reject that option, so
-    // retry without it unless the user has asked for those events.
-    let (mut node, first) = match open(true).await {
-        Err(error) if error.is::<OtherRelease>() && !prints_marks => open(false).await?,
-        opened => opened?,
-    };
+    let mut node = target.connect().await?;
+    let prefix = keys.prefix.clone().unwrap_or_default();
+    let refuse_stale = keys.freshness.refuse_stale;
+    // The events about freshness drive the warnings, even if they are not printed.
+    node.write(&Request::Watch(Watch { prefix, freshness: true, refuse_stale })).await?;
+    let first = next(&mut node).await?;
     let form = if json { Form::Events } else { Form::Changes };
     let printer = Printer { form, freshness: keys.freshness, prints_marks, cause: None };
     while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Success)

@@ -80,10 +80,7 @@ mod tests {
             ("b", value(b"1.4.2\n")),
             ("a", value(b"1.4.2\n")),
         ] {
-            groups.add(Reply {
-                from: Named { peer: String::new(), name: name.into(), unsupported: false },
-                answer,
-            });
+            groups.add(Reply { from: Named { peer: String::new(), name: name.into() }, answer });
         }
         let expected = [
             "1.4.2          a b",

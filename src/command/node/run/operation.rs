@@ -42,7 +42,7 @@ impl Operation {
             self.log_format,
             self.log_level.clone(),
             self.usual_level(),
-            &[warnings::TARGET],
+            &[warnings::LOG_EVENT],
         )
     }
 

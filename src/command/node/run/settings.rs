@@ -12,9 +12,8 @@ mod variables;
 use std::collections::BTreeMap;
 use std::env;
 use std::net::SocketAddr;
-use std::num::{NonZeroU16, NonZeroU32};
+use std::num::NonZeroU32;
 use std::path::{self, Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 use clap::Args;
@@ -37,6 +36,7 @@ use crate::command::support::output::log_warn;
 use crate::command::support::tags::by_key;
 use crate::command::support::{keys, logs, parse};
 use flags::Flags;
+use renamed::Source;
 
 /// The default stall timeout, in gossip intervals.
 const STALL_INTERVALS: u16 = 10;
@@ -76,7 +76,15 @@ pub(crate) struct Arguments {
     #[arg(long, hide_short_help = true)]
     pub(super) json: bool,
     #[command(flatten)]
+    flags: Source,
+}
+
+/// The given settings, under their current names.
+struct Given {
     flags: Flags,
+    /// The settings of the file, overridden by the environment variables.
+    base: Flags,
+    file: Flags,
 }
 
 impl Arguments {
@@ -91,24 +99,25 @@ impl Arguments {
     /// Starts the log without reading the settings file, so that an error in the settings can be
     /// logged. The format comes from `--log-format` or its variable.
     pub(super) fn begin_log(&self) -> Result<()> {
-        let mut variables = Flags::default();
+        let mut variables = Source::default();
         let _invalid = variables::apply(&mut variables);
-        let log_format = self.flags.log_format.or(variables.log_format);
+        let log_format = self.flags.current.log_format.or(variables.current.log_format);
         Operation { log_format, ..Operation::default() }.begin_log()
     }
 
     /// All settings that the user has given, from any source. The keys are those of the
     /// configuration file.
     pub(super) fn given(&self) -> Result<Map<String, Value>> {
-        let mut given = self.base()?.given()?;
-        given.extend(self.flags.given()?);
+        let Given { flags, base, .. } = self.read()?;
+        let mut given = base.given()?;
+        given.extend(flags.given()?);
         Ok(given)
     }
 
     /// The values in the configuration file that have no effect, because a flag or a variable gives
     /// a different value.
     pub(super) fn overridden(&self) -> Result<Map<String, Value>> {
-        let mut in_file = self.file()?.given()?;
+        let mut in_file = self.read()?.file.given()?;
         let given = self.given()?;
         in_file.retain(|name, value| given.get(name) != Some(value));
         Ok(in_file)
@@ -130,24 +139,26 @@ impl Arguments {
         Ok(Some(path))
     }
 
-    /// The settings without the flags: reads the configuration file, and then applies the
-    /// environment variables.
-    fn base(&self) -> Result<Flags> {
-        renamed::check(&self.flags, |key| format!("--{}", key.replace('_', "-")))?;
-        let mut base = self.file()?;
-        let mut of_variables = Flags::default();
-        variables::apply(&mut of_variables)?;
-        renamed::check(&of_variables, variables::of_setting)?;
-        renamed::remove_overridden(&mut base, &of_variables);
+    /// Reads the flags, the configuration file and the environment variables.
+    fn read(&self) -> Result<Given> {
+        self.flags.check(|key| format!("--{}", key.replace('_', "-")))?;
+        let file = self.file()?;
+        let mut variables = Source::default();
+        variables::apply(&mut variables)?;
+        variables.check(variables::of_setting)?;
+
+        let interval = renamed::effective_gossip_interval([&self.flags, &variables, &file]);
+        let file = file.translate(interval);
+        let mut base = Source::from(file.clone());
         variables::apply(&mut base)?;
-        renamed::remove_overridden(&mut base, &self.flags);
-        Ok(base)
+        let flags = self.flags.clone().translate(interval);
+        Ok(Given { flags, base: base.translate(interval), file })
     }
 
-    fn file(&self) -> Result<Flags> {
-        let Some(path) = self.path()? else { return Ok(Flags::default()) };
+    fn file(&self) -> Result<Source> {
+        let Some(path) = self.path()? else { return Ok(Source::default()) };
         let file = file::read(&path)?;
-        renamed::check(&file, |key| format!("`{key}`"))
+        file.check(|key| format!("`{key}`"))
             .with_context(|| format!("cannot use {}", path.display()))?;
         Ok(file)
     }
@@ -215,8 +226,8 @@ impl Settings {
         tls_in_use: Option<&Tls>,
         errors: &mut Errors,
     ) -> Result<Self> {
-        let file = arguments.base()?;
-        Self::merged(&arguments.flags, file, &arguments.directory()?, tls_in_use, errors)
+        let Given { flags, base, .. } = arguments.read()?;
+        Self::merged(&flags, base, &arguments.directory()?, tls_in_use, errors)
     }
 
     /// A builder for a node with these settings.
@@ -402,8 +413,8 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
     overlay.initial_size = flags.size.or(file.size).map_or(overlay.initial_size, NonZeroU32::get);
     config.overlay = (flags.overlay || file.overlay).then_some(overlay);
     errors.note(set_timing(&mut config, flags, file));
-    let margin = |it: &Flags| it.fanout_margin.or(it.margin);
-    config.fanout_margin = margin(flags).or(margin(file)).unwrap_or(config.fanout_margin);
+    config.fanout_margin =
+        flags.fanout_margin.or(file.fanout_margin).unwrap_or(config.fanout_margin);
     config.max_datagram =
         flags.max_datagram.or(file.max_datagram).unwrap_or(transport.default_max_datagram());
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
@@ -446,16 +457,13 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
 }
 
 fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) -> Result<()> {
-    let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
-    let probe = |it: &Flags| it.probe_interval.or(it.upkeep_ms.map(duration));
-    config.probe_interval = probe(flags).or(probe(file));
+    config.probe_interval = flags.probe_interval.or(file.probe_interval);
+    config.gossip_interval =
+        flags.gossip_interval.or(file.gossip_interval).unwrap_or(config.gossip_interval);
 
-    let gossip = |it: &Flags| it.gossip_interval.or(it.period_ms.map(duration));
-    config.gossip_interval = gossip(flags).or(gossip(file)).unwrap_or(config.gossip_interval);
-
-    let intervals = |count: u16| config.gossip_interval * count.min(MAX_STALL_INTERVALS).into();
-    let stall = |it: &Flags| it.stall_timeout.or(it.hot.map(NonZeroU16::get).map(intervals));
-    config.stall_timeout = stall(flags).or(stall(file)).unwrap_or(intervals(STALL_INTERVALS));
+    let intervals = |count: u16| config.gossip_interval * count.into();
+    config.stall_timeout =
+        flags.stall_timeout.or(file.stall_timeout).unwrap_or(intervals(STALL_INTERVALS));
     let longest = intervals(MAX_STALL_INTERVALS);
     ensure!(
         config.stall_timeout <= longest,

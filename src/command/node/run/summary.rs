@@ -1,8 +1,8 @@
 //! Prints the final summary of `rumormill run`, after the node has stopped.
 
 use rumormill::cluster::{Cluster, Metrics, Unconfirmed};
-use rumormill::node::Counters;
-use rumormill::node::catalogue::Asked;
+use rumormill::driver::Counters;
+use rumormill::node::catalogue::QueryCounters;
 use serde_json::json;
 
 use super::event_log::EventLog;
@@ -58,7 +58,7 @@ pub(super) fn print(
 
 /// Logs the node's counters in one line. The datagram totals always appear, and the other counters
 /// only if they are not zero.
-fn sum_up(metrics: &Metrics, asked: Asked) {
+fn sum_up(metrics: &Metrics, asked: QueryCounters) {
     let Counters { incoming, outgoing, work } = &metrics.counters;
     let mut line = format!(
         "{} datagrams sent ({} for handshakes), {} received ({} for handshakes)",

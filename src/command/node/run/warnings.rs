@@ -7,8 +7,11 @@ use rumormill::driver::Mismatch;
 
 use crate::command::support::output::{log_warn, printable};
 
-/// The log target under which the library reports the same warnings.
-pub(super) const TARGET: &str = "rumormill_tokio::cluster::warning";
+/// The name of the log events with which the library reports the same warnings.
+pub(super) const LOG_EVENT: &str = "Event::Warning";
+
+/// The library's log target for warnings.
+const TARGET: &str = "rumormill_tokio::warnings";
 
 pub(super) fn print(cluster: &Cluster, warning: &Warning) {
     log_warn(match warning {
@@ -25,13 +28,13 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
             format!("cannot join: {warning}. This node keeps trying")
         }
         // Log through `tracing`, so that --log-level can suppress this warning, which any host can
-        // trigger. Keep the target name, since users' filters depend on it.
+        // trigger.
         Warning::Mismatch(_, Mismatch::Encryption { .. }) => {
             let stages = "and change --encryption only one stage at a time";
-            return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}, {stages}");
+            return tracing::warn!(target: TARGET, "{warning}, {stages}");
         }
         Warning::Mismatch(..) => {
-            return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}");
+            return tracing::warn!(target: TARGET, "{warning}");
         }
         Warning::SilentSeed(seed) => silent_seed(cluster, *seed),
         Warning::NameConflict(_) => format!("{warning} (--name)"),

@@ -65,7 +65,7 @@ pub(crate) fn say(output: Output, report: &Report, stories: bool) {
             count(report.overflow)
         ));
     }
-    for property in shown_properties(report) {
+    for property in &report.properties {
         say_property(output, &report.suite, property, stories);
     }
     for opinion in &report.second_opinions {
@@ -80,12 +80,6 @@ pub(crate) fn say(output: Output, report: &Report, stories: bool) {
         ));
     }
     report.bugs.iter().for_each(|bug| say_bug(output, bug, stories));
-}
-
-/// The properties that people see and count. A vacuous property is no evidence, and appears only in
-/// JSON.
-pub(crate) fn shown_properties(report: &Report) -> impl Iterator<Item = &PropertyReport> {
-    report.properties.iter().filter(|property| !property.is_vacuous())
 }
 
 /// The size of a state space.

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, Result};
 use rumormill::models::experiments::Seeds;
-use rumormill::node::{Bound, Config, Finished, Handle, Loss, Notices, Recording};
+use rumormill::node::driver::{Bound, Config, Finished, Handle, Loss, Notices, Recording};
 use rumormill::rumor::Notice;
 use rumormill::trace::Title;
 use rumormill::{Bias, Node, SocketPeer};

@@ -1,7 +1,7 @@
 //! Summarises the network load of push gossip in `rumormill demo`: the datagrams that were sent,
 //! received, duplicated and lost.
 
-use rumormill::node::Finished;
+use rumormill::node::driver::Finished;
 use serde::Serialize;
 
 use super::Machine;

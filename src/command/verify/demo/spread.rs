@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bytes::Bytes;
 use rumormill::analysis::logistic::Logistic;
-use rumormill::node::Finished;
+use rumormill::node::driver::Finished;
 use rumormill::protocols::periodic_gossip::{Interest, Mode, PeriodicGossip, Request, Settings};
 use rumormill::seen::Memory;
 use rumormill::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};

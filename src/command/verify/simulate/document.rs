@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill::models::experiments::{
-    At, CheckedSummary, Header, Point, Record, Results, Shard, notes,
+    CheckedSummary, Header, Point, PointResults, Record, Results, Shard, notes,
 };
 use serde::Serialize;
 
@@ -39,7 +39,7 @@ impl<'a> Document<'a> {
             let figures = results.figures();
             figures.map(|each| (&each.name[..], results.checked_summary(at, each))).collect()
         };
-        let entry = |at: &'a At| Entry {
+        let entry = |at: &'a PointResults| Entry {
             point: &at.point,
             notes: notes(&at.point),
             record: &at.record,

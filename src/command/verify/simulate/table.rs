@@ -1,6 +1,8 @@
 //! Prints the results of `rumormill simulate` as text tables.
 
-use rumormill::models::experiments::{At, CheckedSummary, Measure, Results, Summary, notes};
+use rumormill::models::experiments::{
+    CheckedSummary, Measure, PointResults, Results, Summary, notes,
+};
 
 use crate::command::support::output::Output;
 
@@ -21,7 +23,7 @@ pub(super) fn print(output: Output, results: &Results) {
     }
 }
 
-fn row(results: &Results, at: &At, measure: &Measure) -> String {
+fn row(results: &Results, at: &PointResults, measure: &Measure) -> String {
     let name = match &measure.unit[..] {
         "" => measure.name.clone(),
         unit if unit == measure.name => unit.into(),

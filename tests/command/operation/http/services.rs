@@ -27,7 +27,7 @@ impl Pair {
         fs::write(&file, "[[handler]]\nquery = 'version'\ncommand = ['echo', '1.4.2']\n")
             .expect("a file of the test");
         // Failure detection is not under test, and the host may be busy.
-        let common = ["--hot=255", "--expected-size=1"];
+        let common = ["--stall-timeout=12750ms", "--expected-size=1"];
         let (first, at, site) = server(&nodes, &[&common[..], &["--name=web-1"]].concat());
         let config = format!("--config={}", file.display());
         let flags = ["--join", &at, "--name=web-2", "--tag=role=web", "--tag=zone=a", &config];

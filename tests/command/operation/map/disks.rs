@@ -29,7 +29,7 @@ impl Nodes {
         let blocks = data.join("map.redb").metadata().expect("its file").len().div_ceil(512);
         let script = format!(
             r#"ulimit -f {} && exec "$0" run --bind 127.0.0.1:0 --http 127.0.0.1:0 --expected-size 1 \
-                --period-ms 50 --data-dir "$1""#,
+                --gossip-interval 50ms --data-dir "$1""#,
             blocks.max(1024)
         );
         let mut command = Command::new("sh");
@@ -151,7 +151,7 @@ fn a_node_outlives_a_panic_of_redb() -> io::Result<()> {
 fn a_full_disk_is_not_read_again_and_again_and_its_recovery_is_logged() -> io::Result<()> {
     let (nodes, data) = (Nodes::of("kv-full-disk"), folder("kv-full-disk-data"));
     let script = r#"mount -t tmpfs -o size=32m tmpfs "$1" && echo $$ &&
-        exec "$0" run --bind 127.0.0.1:0 --expected-size 1 --period-ms 50 --data-dir "$1""#;
+        exec "$0" run --bind 127.0.0.1:0 --expected-size 1 --gossip-interval 50ms --data-dir "$1""#;
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", script, env!("CARGO_BIN_EXE_rumormill")]).arg(&data);
     command.env("RUMORMILL_SOCKETS", &nodes.sockets);

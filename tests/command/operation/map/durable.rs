@@ -33,7 +33,8 @@ fn a_restarted_node_has_its_keys_and_needs_no_seed() {
     drop((a, b));
 
     let restart = |at: &str, data: &str| {
-        let mut node = nodes.start(&["run", "--upkeep-ms=200", "--bind", at, "--data-dir", data]);
+        let mut node =
+            nodes.start(&["run", "--probe-interval=200ms", "--bind", at, "--data-dir", data]);
         node.wait_for_stderr("and has 1 key");
         node.wait_for_stderr("rejoining 1 remembered member");
         node
@@ -170,8 +171,13 @@ fn stored_writes_survive_a_hundred_kills_of_all_nodes() {
     let (nodes, data) = (Nodes::of("kv-kills"), folder("kv-kills-data"));
     let directories = ["a", "b", "c"].map(|name| path(&data, name));
     let start = |index: usize, flags: &[&str]| {
-        let common =
-            ["run", "--period-ms=50", "--upkeep-ms=200", "--data-dir", &directories[index]];
+        let common = [
+            "run",
+            "--gossip-interval=50ms",
+            "--probe-interval=200ms",
+            "--data-dir",
+            &directories[index],
+        ];
         let mut node = nodes.start(&[&common, flags].concat());
         let at = address(&mut node);
         (node, at)

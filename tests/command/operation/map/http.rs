@@ -105,7 +105,7 @@ fn a_node_that_lacks_keys_is_not_ready_and_exports_nothing() {
     let source = nodes.replica(&[]);
     source.ok(&format!("put long {}", "x".repeat(2000)));
     // After each digest, the node counts as catching up for one stall timeout.
-    let arguments = ["--join", &source.at, "--map-capacity", "1kB", "--hot", "255"];
+    let arguments = ["--join", &source.at, "--map-capacity", "1kB", "--stall-timeout=12750ms"];
     let (_node, at, site) = server(&nodes, &arguments);
     nodes.wait_for(&at, "a full replica", |status| status["map"]["full"] == true);
     let (code, _, reason) = get(&site, "/ready");
@@ -118,7 +118,7 @@ fn a_node_that_lacks_keys_is_not_ready_and_exports_nothing() {
 #[test]
 fn a_node_without_seeds_is_not_ready_while_former_members_may_find_it() {
     let nodes = Nodes::of("kv-restarted-http");
-    let mut node = nodes.start(&["run", "--upkeep-ms", "60000", "--http", "127.0.0.1:0"]);
+    let mut node = nodes.start(&["run", "--probe-interval", "60s", "--http", "127.0.0.1:0"]);
     let line = node.wait_for_stderr("serving http://");
     let (_, site) = line.trim_end().split_once("http://").expect("an address");
     let (code, _, reason) = get(site, "/ready");

@@ -75,7 +75,7 @@ fn lines_arrive_once_and_in_order() {
 #[test]
 fn a_member_that_does_not_know_the_subscription_is_named() {
     let nodes = Nodes::of("unaware-members");
-    let a = nodes.agent("a", "", &["--hot", "2"]);
+    let a = nodes.agent("a", "", &["--stall-timeout", "100ms"]);
     let b = nodes.agent("b", "", &["--join", &a.at]);
     nodes.wait_for(&a.at, "the other node", |status| status.to_string().contains(r#""name":"b""#));
     drop(b);
@@ -112,7 +112,8 @@ fn invalid_topics_and_messages_are_refused_with_their_cause() {
 #[test]
 fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it() {
     let nodes = Nodes::of("lagging-subscriber");
-    let mut a = nodes.agent("a", "", &["--period-ms", "500", "--upkeep-ms", "60000"]);
+    let timing = ["--gossip-interval=500ms", "--stall-timeout=127500ms", "--probe-interval=60s"];
+    let mut a = nodes.agent("a", "", &timing);
     let b = nodes.agent("b", "", &["--join", &a.at]);
     let _subscriber = b.subscribe("n");
     a.output("publish n first --all", 0);
@@ -149,7 +150,7 @@ fn either_side_can_prefer_a_gap_to_waiting() {
 #[test]
 fn the_log_names_a_stalled_subscription_at_the_capacity() {
     let nodes = Nodes::of("subscription-capacity");
-    let mut a = nodes.agent("a", "subscription_capacity = '2MiB'", &["--hot", "2"]);
+    let mut a = nodes.agent("a", "subscription_capacity = '2MiB'", &["--stall-timeout", "100ms"]);
     let mut subscriber = a.subscribe("feed.* --json");
     subscriber.signal("STOP");
     let lines = ("x".repeat(100_000) + "\n").repeat(60);

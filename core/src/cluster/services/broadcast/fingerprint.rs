@@ -13,9 +13,9 @@ use arrayvec::ArrayVec;
 
 use super::Broadcast;
 use crate::SocketPeer;
+use crate::cluster::Message;
 use crate::cluster::services::collecting::hash;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Message};
 use crate::protocols::streams::{self, Head, MAX_HEADS};
 use crate::stacks::delivery;
 use crate::transport::frame::{Extension, Frame};
@@ -23,12 +23,7 @@ use crate::transport::frame::{Extension, Frame};
 impl Broadcast {
     /// Returns a frame with a fingerprint, if this message is a digest that should have one.
     #[inline]
-    pub(crate) fn with_fingerprint(
-        &self,
-        view: &NodeView,
-        to: &[SocketPeer],
-        message: &Message,
-    ) -> Option<Frame> {
+    pub(crate) fn with_fingerprint(&self, view: &NodeView, message: &Message) -> Option<Frame> {
         let Message::Delivery(delivery::Message::Streams(streams::Message::Heads {
             heads,
             answer: false,
@@ -38,7 +33,6 @@ impl Broadcast {
         };
         let is_collected = |stream: &streams::Stream<_>| stream.supply.source == Some(view.id());
         let is_worthwhile = heads.len() == MAX_HEADS
-            && to.iter().all(|member| view.announces(*member, Capability::Collecting))
             && (self.lingering.is_collected() || view.streams().streams().iter().any(is_collected));
         is_worthwhile.then(|| {
             let heads = Box::new(ArrayVec::from_iter(heads.iter().copied()));

@@ -24,7 +24,7 @@ use super::tree::Tree;
 use crate::SocketPeer;
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
-use crate::cluster::services::collecting::{CollectingService, Quota, Update, takes_part};
+use crate::cluster::services::collecting::{CollectingService, Quota, Update};
 use crate::cluster::view::NodeView;
 use crate::protocols::streams::{self, BURST, Stream};
 use crate::stacks::delivery;
@@ -116,7 +116,7 @@ impl Lingering {
             self.poll = Some(poll.clone());
             self.polled_at = Some(view.now);
         }
-        Some(to.iter().copied().filter(|member| !takes_part(view, *member)).collect())
+        Some(to.iter().copied().filter(|member| !view.relays(*member)).collect())
     }
 
     fn offer_segments(

@@ -22,8 +22,8 @@
 //! repairs, and may choose another bad relay. So plans are rare, above all after a plan that has
 //! been followed by a lag.
 //!
-//! Members of earlier releases and members with a memory limit keep their parents. They get no
-//! children from the plan, so its edges form no cycle with theirs.
+//! Members that may have a memory limit keep their parents. They get no children from the plan, so its
+//! edges form no cycle with theirs.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -39,7 +39,7 @@ use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::fitness::Fitness;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Member, MemberState, Message};
+use crate::cluster::{Member, MemberState, Message};
 use crate::protocols::fanout::{FANOUT, Hop, Progress, Route, Zone, saves_copies};
 use crate::protocols::streams;
 use crate::stacks::delivery;
@@ -228,7 +228,7 @@ fn followers(view: &NodeView) -> Vec<(Zone, SocketPeer)> {
 }
 
 fn accepts_parent(member: &Member) -> bool {
-    member.state == MemberState::Alive && member.relays() && member.announces(Capability::Moving)
+    member.state == MemberState::Alive && member.relays()
 }
 
 /// The distance of each member. A flood avoids distant relays by itself, but a plan must be told of them.

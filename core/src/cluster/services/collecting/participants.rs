@@ -1,7 +1,7 @@
 //! Divides the live members into those that take part in collecting, and the *outsiders*.
 //!
-//! Members of earlier releases, and members with a memory limit, are outsiders. They neither collect nor
-//! get batches, so senders reach them as they do without a linger.
+//! Members that may have a memory limit are outsiders. They neither collect nor get batches, so senders
+//! reach them as they do without a linger.
 
 use alloc::vec::Vec;
 use core::hash::Hasher;
@@ -10,7 +10,6 @@ use core::net::IpAddr;
 use siphasher::sip::SipHasher13;
 
 use crate::SocketPeer;
-use crate::cluster::Capability;
 use crate::cluster::view::NodeView;
 
 #[derive(Default)]
@@ -42,16 +41,12 @@ impl Participants {
             return;
         }
         *self = Self { is_current: true, ..Self::default() };
-        if view.list().is_some() && takes_part(view, view.id()) {
-            (self.ranked, self.outsiders) = view.neighbors().partition(|it| takes_part(view, *it));
+        if view.list().is_some() && view.relays(view.id()) {
+            (self.ranked, self.outsiders) = view.neighbors().partition(|it| view.relays(*it));
             self.ranked.push(view.id());
             self.ranked.sort_by_cached_key(|member| hash(0, *member));
         }
     }
-}
-
-pub(crate) fn takes_part(view: &NodeView, member: SocketPeer) -> bool {
-    view.announces(member, Capability::Collecting) && view.relays(member)
 }
 
 /// A keyed hash of a node's identity. It is the same on all platforms.

@@ -57,7 +57,7 @@ fn report_skip(cx: &mut Cx<'_>, to: &[SocketPeer], skipped: &Message<SocketPeer>
     if let Some(Dot { writer, counter }) = latest {
         let written = counter.saturating_add(1);
         let watermark = Watermark { writer, due: written, written };
-        cx.send(to, Frame::Extension(Extension::MapSkipped { is_direct: true }));
+        cx.send(to, Frame::Extension(Extension::MapSkipped { reserved: false }));
         cx.send(to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::queue::ByteQueue;
 use super::quota::Quota;
-use super::{Problem, Traffic, is_reachable};
+use super::{Problem, Traffic};
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
@@ -85,7 +85,7 @@ impl Mailbox {
         for &peer in to {
             let is_queued = if peer == cx.view.id() {
                 self.enqueue(peer, message)
-            } else if is_reachable(cx.view, peer) {
+            } else if cx.view.is_live(peer) {
                 cx.transport.send_in_lane(cx.now, peer, self.lane, &frame)
             } else {
                 self.traffic.unreachable += 1;

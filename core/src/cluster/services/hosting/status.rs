@@ -43,8 +43,6 @@ pub enum Exclusion {
     NotHosted,
     /// The member hosts this other version.
     Version(u32),
-    /// The member's release cannot host protocols.
-    Unsupported,
     /// The member has not announced its protocols yet.
     Silent,
 }
@@ -54,7 +52,6 @@ impl fmt::Display for Exclusion {
         match self {
             Self::NotHosted => f.write_str("does not run it"),
             Self::Version(version) => write!(f, "runs version {version}"),
-            Self::Unsupported => f.write_str("runs a release without hosting"),
             Self::Silent => f.write_str("has not answered yet"),
         }
     }

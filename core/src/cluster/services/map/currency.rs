@@ -16,11 +16,10 @@ use core::time::Duration;
 pub(super) use self::leaving::Leaving;
 use self::writers::Arrivals;
 use super::Machine;
-use super::writing::pacing::answers_polls;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Config, MemberState};
+use crate::cluster::{Config, MemberState};
 use crate::protocols::currency::{
     Counter, Currency, Message, Notice, Observation, Request, Status, Watermark,
 };
@@ -136,10 +135,6 @@ impl CurrencyDriver {
         is_survey: bool,
     ) {
         self.observe(cx, map, &[watermark.writer]);
-        // A writer of an earlier release does not say when it skips a member.
-        if !is_survey && !cx.view.announces(from, Capability::Currency) {
-            self.on_message(cx, from, Message::Skipped);
-        }
         self.on_message(cx, from, Message::Poll { watermark, is_survey });
     }
 
@@ -151,8 +146,7 @@ impl CurrencyDriver {
     pub(super) fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         self.has_changed = true;
         if self.machine().is_surveying() {
-            let is_surveyed =
-                id != cx.view.id() && cx.view.is_live(id) && answers_polls(cx.view, id);
+            let is_surveyed = id != cx.view.id() && cx.view.is_live(id);
             let has_failed = cx.view.get(id).is_some_and(|it| it.state == MemberState::Failed);
             self.request(cx, Request::Member { id, is_surveyed, has_failed });
         }
@@ -177,12 +171,8 @@ impl CurrencyDriver {
             return Some(map::Request::Synchronized);
         }
         Some(match self.protocol.host.poll_notice()? {
-            Notice::Compare(peer) if view.announces(peer, Capability::Currency) => {
-                map::Request::Insist(peer)
-            }
-            // An earlier release answers an incomplete replica's digest, unless both are incomplete
-            // and the receiver is busy.
-            Notice::Compare(peer) | Notice::Digest(peer) => map::Request::Compare(peer),
+            Notice::Compare(peer) => map::Request::Insist(peer),
+            Notice::Digest(peer) => map::Request::Compare(peer),
             Notice::Abandon => map::Request::Abandon,
         })
     }
@@ -232,7 +222,7 @@ fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message) {
     let extension = match message {
         Message::Poll { watermark, is_survey } => Extension::MapPoll { watermark, is_survey },
         Message::Report { report, is_survey } => Extension::MapReport { report, is_survey },
-        Message::Skipped => Extension::MapSkipped { is_direct: false },
+        Message::Skipped => Extension::MapSkipped { reserved: false },
     };
     cx.send(to, Frame::Extension(extension));
 }

@@ -6,7 +6,6 @@ pub(super) mod sources;
 
 use self::slices::Slice;
 use super::MapService;
-use super::writing::pacing::answers_polls;
 use crate::cluster::context::Cx;
 use crate::protocols::currency::{Status, Watermark};
 use crate::protocols::map::{self, Message, Request};
@@ -121,9 +120,7 @@ impl MapService {
     fn adapt_window(&mut self, cx: &mut Cx<'_>, source: SocketPeer) {
         let is_long = cx.transport.paths.flow_window(source) > 0;
         let is_storing = self.storage.as_ref().is_some_and(|it| it.is_behind());
-        // Splits of ranges have the same capability as polls.
-        let is_wide = is_long && !is_storing && answers_polls(cx.view, source);
-        let window = if is_wide { serving::WINDOW } else { 1 };
+        let window = if is_long && !is_storing { serving::WINDOW } else { 1 };
         if self.machine().window(source).is_some_and(|it| it != window) {
             self.request(cx, Request::Window(window));
         }

@@ -2,8 +2,7 @@
 //!
 //! The member announces them in the tag `placement.NAME=WEIGHT[/SHARDS[/serve][/wait]]`. `serve`
 //! means that the member runs shards with state, and `wait` stands for
-//! [`Options::wait_for_failed`]. A [damped](super::damping) member writes its weight as `00`, which
-//! releases before 0.1.7 read as 0.
+//! [`Options::wait_for_failed`]. A [damped](super::damping) member writes its weight as `00`.
 
 use alloc::format;
 use alloc::string::{String, ToString};

@@ -38,9 +38,6 @@ struct Awaited {
     since: Duration,
     /// When the current route was chosen.
     routed_at: Duration,
-    /// When the participant's latest chunk arrived. A participant that is sending chunks is not
-    /// reported as silent, because up to release 0.1.4 its replies are queued behind them.
-    chunk_at: Duration,
 }
 
 impl Silence {
@@ -50,14 +47,13 @@ impl Silence {
             Message::Want(_) | Message::Got(_) | Message::Lack(_) | Message::Checked(..) => {
                 it.since = now
             }
-            Message::Give(_) => it.chunk_at = now,
-            Message::Offer(_) | Message::Poll(_) | Message::Check { .. } => {}
+            Message::Give(_) | Message::Offer(_) | Message::Poll(_) | Message::Check { .. } => {}
         }
     }
 
     /// The participant whose reply has been overdue for the longest time.
     pub(super) fn longest(&self, view: &NodeView) -> Option<Member> {
-        let (heard_at, id) = self.0.iter().map(|(id, it)| (it.since.max(it.chunk_at), id)).min()?;
+        let (heard_at, id) = self.0.iter().map(|(id, it)| (it.since, id)).min()?;
         (heard_at + TIMEOUT <= view.now).then(|| view.describe(*id))
     }
 
@@ -71,7 +67,7 @@ impl Silence {
         let mut requests = Vec::new();
         self.0.retain(|id, _| awaited.contains(id));
         for to in awaited {
-            let new = Awaited { since: cx.now, routed_at: cx.now, chunk_at: Duration::ZERO };
+            let new = Awaited { since: cx.now, routed_at: cx.now };
             let it = self.0.entry(to).or_insert(new);
             if it.has_route_failed(cx, to, machine.relay(to)) {
                 it.routed_at = cx.now;
@@ -95,12 +91,12 @@ impl Awaited {
     }
 }
 
-/// The members that can relay to a participant. There are none if the participant runs 0.1.3, which
-/// cannot read a relayed message.
+/// The members that can relay to a participant. There are none if the participant may have a memory
+/// limit.
 fn relays(view: &NodeView, to: SocketPeer) -> Vec<SocketPeer> {
-    if !view.get(to).is_some_and(|it| it.is_live() && it.forwards()) {
+    if !view.get(to).is_some_and(|it| it.is_live() && it.relays()) {
         return Vec::new();
     }
     let others = view.neighbors().filter(|id| *id != to).filter_map(|id| view.get(id));
-    others.filter(|it| it.state() == MemberState::Alive && it.forwards()).map(Member::id).collect()
+    others.filter(|it| it.state() == MemberState::Alive && it.relays()).map(Member::id).collect()
 }

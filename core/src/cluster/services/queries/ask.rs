@@ -13,7 +13,7 @@ use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::error::{ServiceError, addressees, check_askable};
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Member, Recipients};
+use crate::cluster::{Member, Recipients};
 use crate::protocols::queries::MAX_PAYLOAD;
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
@@ -37,7 +37,7 @@ pub(crate) struct Ask {
 
 impl Ask {
     pub(crate) fn query(
-        cx: &mut Cx<'_>,
+        cx: &Cx<'_>,
         name: &str,
         payload: Bytes,
         to: &Recipients,
@@ -45,9 +45,8 @@ impl Ask {
     ) -> Result<Self, ServiceError> {
         let name = validate(name, &payload)?;
         let addressees = addressees(cx.lifecycle, to)?;
-        cx.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
-        let can_answer = |id: &_| cx.view.is_live(*id) && !cx.view.lacks(*id, Capability::Queries);
-        let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
+        let ids = addressees.iter().map(Member::id);
+        let (members, failed) = ids.partition(|id| cx.view.is_live(*id));
         let deadline = cx.now.saturating_add(timeout);
         Ok(Self { name, payload, members, failed, deadline, is_diverted: false })
     }
@@ -75,9 +74,6 @@ impl Ask {
     ) -> Result<Self, CallError> {
         if !cx.view.is_live(to) {
             return Err(CallError::Unreachable);
-        }
-        if cx.view.lacks(to, Capability::Queries) {
-            return Err(CallError::NoHandler);
         }
         let members = [to].into();
         let deadline = cx.now.saturating_add(timeout);

@@ -13,7 +13,7 @@ use super::{Incomplete, Link, Reachability, Untested, Via, diagnosis};
 use crate::SocketPeer;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Member, MemberState};
+use crate::cluster::{Member, MemberState};
 use crate::transport::frame::reachability::{Control, MAX_PARTICIPANTS, Tally, TestId};
 
 /// The time between two attempts of a request.
@@ -34,7 +34,6 @@ pub(super) struct Asking {
     /// The time since 1970.
     started: Duration,
     participants: Vec<Participant>,
-    unsupported: Vec<Member>,
     unsampled: u32,
     phase: Phase,
     attempts: u8,
@@ -67,24 +66,22 @@ enum Progress {
 
 impl Asking {
     pub(super) fn new(view: &NodeView, random: &mut Xoshiro256PlusPlus) -> Self {
-        let listed = view.members().into_iter().filter(|it| it.state != MemberState::Left);
-        let is_able = |it: &Member| it.id == view.id() || it.announces(Capability::Reachability);
-        let (mut able, unsupported): (Vec<_>, _) = listed.partition(is_able);
+        let mut asked = view.members();
+        asked.retain(|it| it.state != MemberState::Left);
         // A sample includes the members that are already known to have trouble. A failed member may only be
         // out of this node's reach, so it is asked if there is space.
         let indirect = BTreeSet::from_iter(view.indirect_members());
-        able.shuffle(random);
-        able.sort_by_key(|it| (it.id != view.id(), !it.is_live(), !indirect.contains(&it.id)));
-        let unsampled = able.len().saturating_sub(MAX_PARTICIPANTS) as u32;
-        able.truncate(MAX_PARTICIPANTS);
-        able.sort_by(|a, b| order(a).cmp(&order(b)));
+        asked.shuffle(random);
+        asked.sort_by_key(|it| (it.id != view.id(), !it.is_live(), !indirect.contains(&it.id)));
+        let unsampled = asked.len().saturating_sub(MAX_PARTICIPANTS) as u32;
+        asked.truncate(MAX_PARTICIPANTS);
+        asked.sort_by(|a, b| order(a).cmp(&order(b)));
         let participant = |member| Participant { member, progress: Progress::Asked, helper: None };
         Self {
             test: random.random(),
             asker: view.id(),
             started: view.system_time,
-            participants: able.into_iter().map(participant).collect(),
-            unsupported,
+            participants: asked.into_iter().map(participant).collect(),
             unsampled,
             phase: Phase::Starting,
             attempts: 0,
@@ -150,8 +147,7 @@ impl Asking {
 
     pub(super) fn into_result(self, lifecycle: LifecycleView<'_>) -> Reachability {
         let view = lifecycle.view;
-        let mut untested =
-            Vec::from_iter(self.unsupported.into_iter().map(|it| (it, Untested::Unsupported)));
+        let mut untested = Vec::new();
         let mut members = Vec::new();
         let mut reports = Vec::new();
         for (index, Participant { member, progress, .. }) in

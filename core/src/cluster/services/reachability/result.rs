@@ -62,8 +62,6 @@ pub enum Untested {
     Failed,
     /// The member takes part in the test of another node.
     Busy,
-    /// The member has not announced the capability, as in an earlier release.
-    Unsupported,
 }
 
 /// A fault that all links from one party to another share. It displays as a sentence.
@@ -110,10 +108,7 @@ impl Reachability {
     /// silent, has failed, or is busy with another test.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
-        let is_missing = |(_, why): &(_, _)| *why != Untested::Unsupported;
-        self.findings.is_empty()
-            && self.incomplete.is_none()
-            && !self.untested.iter().any(is_missing)
+        self.findings.is_empty() && self.incomplete.is_none() && self.untested.is_empty()
     }
 
     /// Whether the node has asked other members, and none has answered. The fault then probably lies

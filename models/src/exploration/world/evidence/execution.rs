@@ -16,7 +16,7 @@ use crate::world::nodes::typed::TypedMachines;
 use crate::world::{Application, ExecutionStep, Handled, World, WorldError};
 
 /// A counterexample or witness: an execution of a world, step by step.
-#[doc(alias("Story", "counterexample", "witness", "lasso"))]
+#[doc(alias("counterexample", "witness", "lasso"))]
 pub struct Execution<X: Protocol<ModelPeer>> {
     /// The nodes before they start: first the original nodes, then one entry for each restart.
     pub beginning: Vec<Node<ModelPeer, X>>,
@@ -50,9 +50,8 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
         world: &World<X, A>,
         classes: &[&[u8]],
         back_to: Option<usize>,
-        idle: IdleTimers,
     ) -> Result<Self, ExecutionError> {
-        let execution = world.engine.execution_through(classes, back_to, idle)?;
+        let execution = world.engine.execution_through(classes, back_to, IdleTimers::All)?;
         Ok(world.with_typed(|typed| typed.resolve_execution(&execution))?)
     }
 
@@ -137,10 +136,4 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         }
         Ok(Execution { beginning, scenes, end, back_to: execution.back_to })
     }
-}
-
-/// Describes a step in one line.
-#[must_use]
-pub fn tell<X: Protocol<ModelPeer>>(step: &ExecutionStep<X>) -> String {
-    RenderedStep::of(step).describe()
 }

@@ -202,6 +202,9 @@ impl Rules {
                 let forged = self.forgeries[usize::from(index)];
                 ResolvedAction::Step((forged.to.place(), forged.input(), Some(forged)))
             }
+            Kind::ViewChange => {
+                unreachable!("the module `hosted` explains the steps that have views")
+            }
         }
     }
 

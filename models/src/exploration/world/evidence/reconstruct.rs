@@ -13,7 +13,8 @@ use crate::world::engine::Engine;
 use crate::world::{State, Successors, WorldError};
 
 /// Why an execution cannot be reconstructed from a list of states.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum ExecutionError {
     /// The world is invalid.
     #[error(transparent)]

@@ -23,11 +23,6 @@ use crate::world::{
 };
 use crate::{ModelPeer, Weight};
 
-/// The action kind of a view change. Adding a variant to `Kind` would be a breaking change, so view
-/// changes reuse `Forge`. Like forged messages, view changes come from outside and are not subject
-/// to fairness.
-const CHANGE: Kind = Kind::Forge(0);
-
 /// The action by which an empty network releases the timers that have waited for it.
 pub(super) const RELEASE: Kind = Kind::NextRound;
 
@@ -228,7 +223,7 @@ impl<'a> Moves<'a> {
     pub(super) fn labels(&self) -> Vec<Label> {
         // Steps with a wrong view can be skipped: each has the same label as a step with the
         // correct view.
-        let has_own_label = |it: &&Move| !it.is_mistake || it.kind == CHANGE;
+        let has_own_label = |it: &&Move| !it.is_mistake || it.kind == Kind::ViewChange;
         let mut labels = Vec::from_iter(self.list.iter().filter(has_own_label).map(Move::label));
         labels.dedup();
         labels
@@ -283,7 +278,7 @@ impl<'a> Moves<'a> {
 
     fn changes(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
         for change in self.environment.view_changes(steps, self.local(node))? {
-            self.step(steps, CHANGE, node, NodeInput::Change(change))?;
+            self.step(steps, Kind::ViewChange, node, NodeInput::Change(change))?;
         }
         Ok(())
     }
@@ -346,7 +341,7 @@ impl<'a> Moves<'a> {
     ) -> Result<(), WorldError> {
         // Outside an overlay, a wrong change needs no flag, because liveness checks already ignore
         // states in which a view is wrong.
-        let is_suspicion = kind == CHANGE && self.environment.hosting.is_overlay;
+        let is_suspicion = kind == Kind::ViewChange && self.environment.hosting.is_overlay;
         for (index, it) in
             self.environment.variants(steps, self.local(node), input)?.iter().enumerate()
         {

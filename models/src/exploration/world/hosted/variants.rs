@@ -104,7 +104,8 @@ impl Environment<'_> {
             let differs = |other: &Outcomes| other.iter().any(|it| !outcomes.contains(it));
             if hosting.lazy_views && tried.iter().any(|it| it.0.has_peers(&view) && differs(&it.1))
             {
-                return Err(WorldError::OrderMatters { node: me.place() });
+                let details = "it depends on the order of its view".into();
+                return Err(WorldError::OrderMatters { node: me.place(), details });
             }
             if variants.iter().all(|it| differs(&it.outcomes)) {
                 variants.push(Variant { view: Some(view), outcomes: outcomes.clone() });
@@ -134,7 +135,8 @@ impl Environment<'_> {
         for view in self.membership.views(me) {
             for change in self.membership.changes(me, &view) {
                 if self.with_view(steps, local, view, NodeInput::Change(change))?[..] != nothing {
-                    return Err(WorldError::OrderMatters { node: me.place() });
+                    let details = "it reacts to a change of its view".into();
+                    return Err(WorldError::OrderMatters { node: me.place(), details });
                 }
             }
         }

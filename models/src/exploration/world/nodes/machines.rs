@@ -4,7 +4,6 @@
 //! is passed as a `u32`, and equal values have equal numbers.
 
 use std::any::Any;
-use std::cell::Cell;
 use std::cmp::Ordering;
 use std::fmt::Debug;
 
@@ -74,10 +73,6 @@ pub(crate) trait Machines: Any + Send {
 
     /// Whether a node in this state has the capacity to accept the request with this index.
     fn has_room(&self, local: u32, request: usize) -> bool;
-
-    /// The flag by which a predicate marks itself as "eventually always"; see
-    /// [`Snapshot::ask_to_last`](crate::world::Snapshot::ask_to_last).
-    fn asked_to_last(&self) -> &Cell<bool>;
 
     /// Compares two interned messages by their values.
     fn compare(&self, message: u32, other: u32) -> Ordering;

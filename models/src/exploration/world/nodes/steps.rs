@@ -218,7 +218,7 @@ impl Steps {
             let node = self.summary(local).me.place();
             let event =
                 self.machines.event(local, rules.with_sender(self.summary(local).me, input));
-            return Err(WorldError::Draws { node, error }.with_details(event));
+            return Err(WorldError::Draws { node, error, event });
         }
         let whole = outcomes.iter().try_fold(Weight::ZERO, |sum, o| sum.checked_add(&o.weight));
         if whole != Some(Weight::ONE) {
@@ -256,7 +256,7 @@ impl Steps {
             let outcomes = self.machines.outcomes(local, input, &mut self.tally);
             outcomes.map(merge).map_err(|error| {
                 let event = self.machines.event(local, input);
-                WorldError::Draws { node: me.place(), error }.with_details(event)
+                WorldError::Draws { node: me.place(), error, event }
             })
         };
         let usual = rules.with_sender(me, input);
@@ -270,9 +270,7 @@ impl Steps {
                     let [ours, theirs] = [&outcomes, &others].map(|all| by_result(all));
                     let [one, two] = results(&self.machines, &ours, &theirs);
                     let details = format!("{}: {one}; {}: {two}", events[0], events[1]);
-                    return Err(
-                        WorldError::SenderMatters { node: me.place() }.with_details(details)
-                    );
+                    return Err(WorldError::SenderMatters { node: me.place(), details });
                 }
             }
         }

@@ -3,7 +3,6 @@
 //! The rest of the model checker refers to node states, messages and timers by interned numbers.
 //! This module holds the values behind these numbers, and runs the protocol's handlers on them.
 
-use std::cell::Cell;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -74,7 +73,6 @@ pub(crate) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     postponed: Vec<u32>,
     timer_log: TimerLog,
     pub(crate) views: Views,
-    pub(crate) asked_to_last: Cell<bool>,
 }
 
 /// An outcome with the events that led to it.
@@ -123,7 +121,6 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             postponed: Vec::new(),
             timer_log: TimerLog::default(),
             views: Views::default(),
-            asked_to_last: Cell::new(false),
         }
     }
 
@@ -142,10 +139,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             Some(seed) => Ok(vec![self.run_once(local, input, &mut seeded(seed), tally)]),
             None => self.run_all(local, input, tally),
         };
-        let runs = runs.map_err(|error| WorldError::Draws { node, error })?;
+        let failure = |error| WorldError::Draws { node, error, event: self.event(local, input) };
+        let runs = runs.map_err(failure)?;
         let led_there = runs.into_iter().find(|explained| explained.outcome.is_alike(outcome));
-        let impure = WorldError::Draws { node, error: DrawError::Impure };
-        earlier.append(&mut led_there.ok_or(impure)?.handled);
+        earlier.append(&mut led_there.ok_or_else(|| failure(DrawError::Impure))?.handled);
         Ok(earlier)
     }
 
@@ -372,10 +369,6 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
 
     fn has_room(&self, local: u32, request: usize) -> bool {
         self.locals.value(local).node.has_room(&self.requests[request])
-    }
-
-    fn asked_to_last(&self) -> &Cell<bool> {
-        &self.asked_to_last
     }
 
     fn compare(&self, message: u32, other: u32) -> Ordering {

@@ -80,16 +80,17 @@ impl Rules {
         step: Step,
         swap: Swap,
     ) -> Result<WorldError, WorldError> {
-        let error = WorldError::NamesMatter { node: steps.summary(step.0).me.place() };
+        let node = steps.summary(step.0).me.place();
+        let error = |details| WorldError::NamesMatter { node, details };
         let event = steps.machines.event(step.0, step.1);
         let Some(other) = steps.step_under(step, swap)? else {
-            return Ok(error.with_details(format!("{event}; renamed, it has no such timer")));
+            return Ok(error(format!("{event}; renamed, it has no such timer")));
         };
         let expected = self.results(steps, step, swap)?;
         let found = self.results(steps, other, Swap::NONE)?;
         let [expected, found] = results(&steps.machines, &expected, &found);
         let Swap(one, two) = swap;
-        Ok(error.with_details(format!(
+        Ok(error(format!(
             "{event}; after nodes {one} and {two} have swapped names, {found}, not: {expected}"
         )))
     }
@@ -99,8 +100,11 @@ impl Rules {
     /// To find the list at fault, the step is run with all sets sorted, and then with one pair of
     /// elements swapped at a time. The first swap that changes the outcome is reported.
     fn order_matters(&self, steps: &mut Steps, step: Step) -> Result<WorldError, WorldError> {
-        let error = WorldError::OrderMatters { node: steps.summary(step.0).me.place() };
-        let Some(usual) = steps.step_under(step, Swap::NONE)? else { return Ok(error) };
+        let node = steps.summary(step.0).me.place();
+        let error = |details| WorldError::OrderMatters { node, details };
+        let Some(usual) = steps.step_under(step, Swap::NONE)? else {
+            return Ok(error(steps.machines.event(step.0, step.1)));
+        };
         let expected = self.results(steps, usual, Swap::NONE)?;
         for other in steps.in_other_orders(usual)?.into_iter().chain([step]) {
             let found = self.results(steps, other, Swap::NONE)?;
@@ -112,13 +116,13 @@ impl Rules {
             let Some(Difference { field_path, values: [usually, otherwise] }) =
                 steps.difference(usual, other)
             else {
-                return Ok(error.with_details(format!("{event}; {one}, or {two}")));
+                return Ok(error(format!("{event}; {one}, or {two}")));
             };
-            return Ok(error.with_details(format!(
+            return Ok(error(format!(
                 "{event}; where {field_path} is {usually}, {one}; where it is {otherwise}, {two}"
             )));
         }
-        Ok(error)
+        Ok(error(steps.machines.event(step.0, step.1)))
     }
 }
 

@@ -21,6 +21,7 @@ pub struct Action {
 
 /// The kind of an [`Action`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
 pub enum Kind {
     /// The application makes the request with this index in the setting.
     Request(u8),
@@ -44,6 +45,9 @@ pub enum Kind {
     DeliverCopy(MessageHandle),
     /// A node receives the forged message with this index in the setting.
     Forge(u8),
+    /// The view of a node changes. This happens only in the model of a [`ClusterCheck`](crate::ClusterCheck),
+    /// and is not subject to fairness.
+    ViewChange,
     /// A message is lost, either as a single loss or because a partition blocks it.
     Lose(MessageHandle),
     /// The network is full and drops a message.
@@ -74,6 +78,7 @@ impl fmt::Display for Kind {
             Self::Deliver(MessageHandle(flight)) => write!(f, "to {}", flight.to),
             Self::DeliverCopy(MessageHandle(flight)) => write!(f, "copy to {}", flight.to),
             Self::Forge(index) => write!(f, "forgery {index}"),
+            Self::ViewChange => write!(f, "view change"),
             Self::Lose(MessageHandle(flight)) => write!(f, "lose to {}", flight.to),
             Self::CrowdOut(MessageHandle(flight)) => write!(f, "drop to {}", flight.to),
             Self::Leave(MessageHandle(flight)) => write!(f, "still send to {}", flight.to),

@@ -459,7 +459,11 @@ impl Expansion<'_> {
     /// divisions of the cluster.
     fn split(&mut self, flight: Flight) -> Result<(), WorldError> {
         let drawn = every_branch(|random| Partition::draw(flight, self.rules.size(), random));
-        let drawn = drawn.map_err(|error| WorldError::Draws { node: flight.to.place(), error })?;
+        let drawn = drawn.map_err(|error| WorldError::Draws {
+            node: flight.to.place(),
+            error,
+            event: "a partition begins".into(),
+        })?;
         let start = self.out.len();
         for Branch { weight, value: partition, .. } in drawn {
             let mut after = self.state.clone();

@@ -136,6 +136,7 @@ impl Sampler<'_> {
                 Ok(())
             }
             Kind::Lockstep => self.round(),
+            Kind::ViewChange => unreachable!("the module `hosted` takes the steps that have views"),
         }
     }
 

@@ -156,7 +156,7 @@ fn downgraded<X: Machine>() -> Case<X, ()> {
 fn required<X: Machine>() -> Case<X, ()> {
     let mut setting = setting(&[with(Require, host(A, 2)), with(Off, host(B, 2))], ANY_ORDER);
     setting.requests = vec![(B, Request::Ping(A))];
-    // Forge the Challenge that an older release would send. Such a release does not know that A
+    // Forge the Challenge that a node without Noise would send. Such a node does not know that A
     // requires Noise, and so accepts A's Hello.
     let (a, b) = tokens(A, B);
     setting.forgeries = vec![(B, A, signed(Key::Cluster, Message::Challenge(a, b)))];

@@ -95,13 +95,7 @@ impl MemberList {
         let digest = self.in_state(State::Alive).map(|(id, _)| 1 << id.epoch).sum();
         let is_last =
             self.others().next().is_none() && self.in_state(State::Failed).next().is_none();
-        List {
-            is_last,
-            is_complete: self.is_complete,
-            is_compatible: true,
-            digest,
-            ..List::default()
-        }
+        List { is_last, is_complete: self.is_complete, reserved: false, digest, ..List::default() }
     }
 
     /// The periodic request that shows the whole list to the life cycle, including the members that

@@ -19,11 +19,6 @@ pub(super) const PURGED: &str = "no running node holds a tombstone";
 pub(super) const COMPLETE: &str = "a synchronised replica that does not lag has every due write";
 pub(super) const COMPARED: &str = "a node that insists on a comparison finishes a pass";
 pub(super) const SHARED: &str = "the writes of a full replica reach one that has capacity";
-/// Keeps the released name of [`ORDERED`] in the models that cannot violate it.
-pub(super) const VACUOUSLY_ORDERED: &str = "vacuous: later writes win, but no node writes in a run";
-/// Keeps the released name of [`GONE`] in the models that cannot violate it.
-pub(super) const VACUOUSLY_GONE: &str =
-    "vacuous: no deleted version returns, but none is deleted or replaced";
 
 pub(super) type At<'a, X> = Snapshot<'a, Host<X>, ()>;
 
@@ -32,9 +27,7 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
     let mut properties = vec![
         Property::new(KEPT, PropertyKind::Always, is_kept),
         Property::new(ORDERED, PropertyKind::Always, is_ordered),
-        Property::new(VACUOUSLY_ORDERED, PropertyKind::Always, is_ordered),
         Property::new(GONE, PropertyKind::Always, is_gone),
-        Property::new(VACUOUSLY_GONE, PropertyKind::Always, is_gone),
         Property::new(CONVERGED, PropertyKind::AgainIfFair, |at| {
             let running: Vec<_> = summaries(at).filter(|it| it.is_alive).collect();
             running.array_windows().all(|[one, other]| one.replica == other.replica)

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::agent::http::messages::is_broadcast_parameter;
 use crate::agent::http::routes::ROUTES;
 
 /// Reads the URL parameters of each operation from `openapi.json`. A key is the method and the path
@@ -38,24 +37,41 @@ async fn each_route_is_described() -> Result<()> {
     Ok(())
 }
 
-/// Sends an unknown parameter to each route. The error lists the parameters that the route accepts,
-/// and these must match the description.
+/// Completes an operation whose path ends with a name, and appends a query string.
+fn request(operation: &str, query: &str) -> String {
+    let has_name = operation.ends_with('/') && operation != "GET /";
+    let name = if has_name { "a" } else { "" };
+    format!("{operation}{name}?{query}")
+}
+
 #[tokio::test(start_paused = true)]
-async fn each_parameter_is_described() -> Result<()> {
+async fn each_route_refuses_an_unknown_parameter_and_names_the_described_ones() -> Result<()> {
     let cluster = node().await?;
     let server = Server::new(&cluster, true)?;
-    let mut operations = operations(&server).await?;
-    let broadcast = operations.remove("POST /messages").ok_or("no broadcast")?;
-    assert!(broadcast.iter().all(|name| is_broadcast_parameter(name)));
-    operations.remove("GET /updates");
-    for (request, described) in operations {
-        let name = if request.ends_with('/') { "a" } else { "" };
-        let (_, reason) = server.call(&format!("{request}{name}?unknown"), "1").await?;
-        let taken = reason.split_once("this request takes ").map_or("none", |it| it.1.trim());
-        let taken = taken.split(", ").filter(|name| *name != "none");
-        // This route reads `stored` only to explain why it is refused.
-        let taken = taken.filter(|name| (&request[..], *name) != ("POST /publish/", "stored"));
-        assert_eq!(described, taken.map(String::from).collect(), "{request} in openapi.json");
+    for (operation, described) in operations(&server).await? {
+        let known = Vec::from_iter(described).join(", ");
+        let known = if known.is_empty() { "none" } else { &known };
+        let expected =
+            format!(r#"the parameter "at-least" is unknown; this request takes {known}"#);
+        let (status, reason) = server.call(&request(&operation, "at-least=9"), "1").await?;
+        assert_eq!((status, reason.trim_end()), (400, &*expected), "{operation}");
+    }
+    let status = server.service.status();
+    assert!(status.totals.sent == 0 && status.gauges.is_empty() && status.map.keys == 0);
+    Ok(())
+}
+
+/// Only a handler that reads a parameter notices that the parameter is repeated or invalid.
+#[tokio::test(start_paused = true)]
+async fn each_described_parameter_is_read() -> Result<()> {
+    let cluster = node().await?;
+    let server = Server::new(&cluster, true)?;
+    for (operation, described) in operations(&server).await? {
+        for name in described {
+            let request = request(&operation, &format!("{name}=x&{name}=x"));
+            let (status, reason) = server.call(&request, "1").await?;
+            assert!(status == 400 && reason.contains(&format!("`{name}`")), "{request}: {reason}");
+        }
     }
     Ok(())
 }

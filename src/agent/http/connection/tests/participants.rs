@@ -46,20 +46,20 @@ pub(super) async fn answer(cluster: &Cluster) -> Result<Answer> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broadcast_is_confirmed_and_ignores_unknown_parameters() -> Result<()> {
+async fn a_broadcast_is_confirmed_only_on_request() -> Result<()> {
     let network = MemoryNetwork::new(1);
     let [a, b] = pair(&network).await?;
     let server = Server::new(&a, true)?;
-    let met = server.document("POST /messages?all=True&x=%ff", "1").await?;
+    let met = server.document("POST /messages?all=True", "1").await?;
     assert_eq!(["have", "sequence", "neighbors"].map(|it| &met[it]), [2, 0, 1]);
-    for invalid in ["share=2", "stored", "all=maybe", "all&all", "doubt=7"] {
+    for invalid in ["share=2", "stored", "all=maybe", "all&all", "doubt=7", "at-least=9", "%ff"] {
         assert_eq!(server.call(&format!("POST /messages?{invalid}"), "no").await?.0, 400);
     }
     assert_eq!(server.call("POST /messages?processed", "2").await?.0, 504);
     network.partition([a.address()], [b.address()]);
     let (status, open) = server.call("POST /messages?all&within_ms=500", "3").await?;
     assert!(status == 504 && open.contains(r#""have":1,"of":2"#), "{open}");
-    let sent = server.document("POST /messages?x&%ff", "4").await?;
+    let sent = server.document("POST /messages", "4").await?;
     assert_eq!(sent, json!({"origin": met["origin"], "sequence": 3, "neighbors": 1}));
     Ok(())
 }

@@ -4,7 +4,6 @@ use anyhow::Result;
 use serde_json::{Map, Value, json};
 
 use super::readers::in_seconds;
-use super::renamed::RENAMED;
 use super::{Arguments, Settings};
 use crate::command::support::output::Output;
 
@@ -17,10 +16,8 @@ pub(in crate::command::node::run) fn print(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<()> {
-    let given = arguments.given()?;
     let mut all: Map<String, Value> = serde_json::from_value(defaults(settings))?;
-    all.extend(given.clone());
-    select_names(&mut all, &given, arguments.json);
+    all.extend(arguments.given()?);
     let handlers = all.get_mut("handler").and_then(Value::as_array_mut).into_iter().flatten();
     handlers.filter_map(Value::as_object_mut).for_each(redact);
     let output = Output { json: arguments.json };
@@ -30,43 +27,21 @@ pub(in crate::command::node::run) fn print(
     output.document(&all)
 }
 
-/// Chooses between the earlier and the current names of renamed settings.
-///
-/// TOML output has only the current names. JSON output always has the earlier names, because
-/// existing scripts read them. Such a script may pass all fields back as settings, where two names
-/// for one setting are an error. JSON therefore includes current names only if the user has already
-/// used at least one of them.
-fn select_names(all: &mut Map<String, Value>, given: &Map<String, Value>, is_json: bool) {
-    let uses_current = RENAMED.iter().any(|&[_, current]| given.contains_key(current));
-    for &[earlier, current] in RENAMED {
-        if !is_json {
-            all.remove(earlier);
-        } else if !uses_current || given.contains_key(earlier) {
-            all.remove(current);
-        }
-    }
-}
-
 /// The effective value of each setting that has a default.
 fn defaults(settings: &Settings) -> Value {
     let config = &settings.config;
-    let stall_intervals =
-        config.stall_timeout.as_nanos().div_ceil(config.gossip_interval.as_nanos());
     let mut defaults = json!({
         "bind": settings.bind,
         "fanout_margin": config.fanout_margin,
         "gossip_interval": in_seconds(config.gossip_interval),
-        "hot": stall_intervals,
         "join": [],
         "label": config.label,
         "lag_allowance": config.lag_allowance,
         "linger": in_seconds(config.linger),
         "loss": 0,
         "map_capacity": config.map_capacity,
-        "margin": config.fanout_margin,
         "max_datagram": config.max_datagram,
         "overlay": settings.is_overlay(),
-        "period_ms": config.gossip_interval.as_millis(),
         "pacing_interval": in_seconds(config.pacing_interval),
         "preset": config.preset,
         "probe_interval": in_seconds(config.probe_interval()),
@@ -76,7 +51,6 @@ fn defaults(settings: &Settings) -> Value {
         "stall_timeout": in_seconds(config.stall_timeout),
         "subscription_capacity": config.subscription_capacity,
         "tag": [],
-        "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,
     });
     if let Some(retention) = config.chosen_retention() {

@@ -3,20 +3,20 @@
 use std::path::Path;
 
 use anyhow::{Result, anyhow};
-use serde::de::DeserializeOwned;
 use toml::Spanned;
-use toml::de::{DeTable, Deserializer, Error};
+use toml::de::{DeTable, Error};
 
+use super::renamed::Source;
 use crate::command::support::text;
 
 /// The maximum file size in bytes.
 const LARGEST: u64 = 1 << 20;
 
 /// Reads the settings in a file. The error has a line for each problem.
-pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
+pub(super) fn read(path: &Path) -> Result<Source> {
     let text = text::read(path, LARGEST)?;
-    toml::from_str(&text).map_err(|first| {
-        let mut errors = errors::<T>(&text, first);
+    DeTable::parse(&text).and_then(Source::of_table).map_err(|first| {
+        let mut errors = errors(&text, first);
         errors.sort_by_key(start);
         // The first error in a line can cause the others.
         errors.dedup_by_key(|error| line(&text, error));
@@ -30,7 +30,7 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
 
 /// Finds all errors in the text. Deserialisation stops at the first error, so each setting is
 /// parsed separately.
-fn errors<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
+fn errors(text: &str, first: Error) -> Vec<Error> {
     let (table, unreadable) = DeTable::parse_recoverable(text);
     if !unreadable.is_empty() {
         return unreadable;
@@ -38,7 +38,7 @@ fn errors<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
     let whole = table.span();
     let read = |setting| {
         let alone = Spanned::new(whole.clone(), DeTable::from_iter([setting]));
-        T::deserialize(Deserializer::from(alone))
+        Source::of_table(alone)
     };
     let settings = table.into_inner().into_iter();
     let errors: Vec<_> = settings.filter_map(|setting| read(setting).err()).collect();

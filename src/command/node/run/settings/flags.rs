@@ -5,7 +5,7 @@
 //! paragraph must fit on one line.
 
 use std::net::SocketAddr;
-use std::num::{NonZeroU16, NonZeroU32};
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,7 +30,6 @@ const HTTP: &str = "HTTP";
 const DIAGNOSTICS: &str = "Logs and diagnostics";
 const OVERLAY: &str = "Partial view";
 const SEARCH: &str = "Search";
-const EARLIER: &str = "Earlier names (use either the earlier or the current name)";
 
 /// The settings that can be given by a flag, by a variable or in the file.
 #[derive(Clone, Args, Serialize, Deserialize, Default)]
@@ -57,7 +56,7 @@ pub(super) struct Flags {
     /// file:/PATH names a file with one seed in each line. The node notices when that file changes.
     #[arg(long, alias = "peer", value_name = "HOST:PORT")]
     #[arg(help_heading = CLUSTER)]
-    #[serde(default, alias = "peers", deserialize_with = "list")]
+    #[serde(default, deserialize_with = "list")]
     pub(super) join: Vec<Seed>,
     /// The name of the cluster [default: rumormill]
     ///
@@ -105,7 +104,7 @@ pub(super) struct Flags {
     pub(super) name: Option<String>,
     /// A tag in the member list, such as role=web; may be repeated
     #[arg(long, value_name = "KEY=VALUE", help_heading = NODE)]
-    #[serde(default, alias = "tags", deserialize_with = "list")]
+    #[serde(default, deserialize_with = "list")]
     pub(super) tag: Vec<String>,
     /// The availability zone, rack or site, such as eu-west-1a
     ///
@@ -345,27 +344,6 @@ pub(super) struct Flags {
     #[arg(long, value_name = "FILE")]
     #[arg(help_heading = SEARCH, hide_short_help = true)]
     pub(super) share_list: Option<PathBuf>,
-
-    /// --probe-interval in milliseconds
-    #[arg(long, value_name = "MS", value_parser = readers::positive::flag)]
-    #[arg(help_heading = EARLIER, hide_short_help = true)]
-    #[serde(default, deserialize_with = "readers::positive::file")]
-    pub(super) upkeep_ms: Option<NonZeroU32>,
-    /// --gossip-interval in milliseconds
-    #[arg(long, value_name = "MS", value_parser = readers::positive::flag)]
-    #[arg(help_heading = EARLIER, hide_short_help = true)]
-    #[serde(default, deserialize_with = "readers::positive::file")]
-    pub(super) period_ms: Option<NonZeroU32>,
-    /// --stall-timeout in gossip intervals, from 1 to 65535, of which at most 255 count
-    #[arg(long, value_name = "PERIODS", value_parser = readers::hot::flag)]
-    #[arg(help_heading = EARLIER, hide_short_help = true)]
-    #[serde(default, deserialize_with = "readers::hot::file")]
-    pub(super) hot: Option<NonZeroU16>,
-    /// The same as --fanout-margin
-    #[arg(long, value_name = "PEERS", value_parser = readers::margin::flag)]
-    #[arg(help_heading = EARLIER, hide_short_help = true)]
-    #[serde(default, deserialize_with = "readers::margin::file")]
-    pub(super) margin: Option<f64>,
 
     #[arg(skip)]
     #[serde(default, deserialize_with = "handlers::tables")]

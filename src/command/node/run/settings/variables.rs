@@ -11,14 +11,14 @@ use anyhow::{Context, Result, anyhow, ensure};
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches};
 
-use super::Flags;
+use super::renamed::Source;
 use crate::command::node::run::errors::Errors;
 
 /// The variable of `--config`.
 pub(super) const CONFIG: &str = "RUMORMILL_CONFIG";
 
 /// Overrides the settings whose variables are set. The error has a line for each invalid one.
-pub(super) fn apply(settings: &mut Flags) -> Result<()> {
+pub(super) fn apply(settings: &mut Source) -> Result<()> {
     let mut errors = Errors::default();
     for flag in flags() {
         let name = name(&flag);
@@ -55,7 +55,7 @@ fn has_another_meaning(name: &str) -> bool {
 
 /// The flag definitions, adapted so that a variable can also turn a switch off or clear a list.
 fn flags() -> Vec<Arg> {
-    let flags = Flags::augment_args(Command::new("run"));
+    let flags = Source::augment_args(Command::new("run"));
     let adapt = |flag: Arg| match flag.get_action() {
         ArgAction::SetTrue => flag.action(ArgAction::Set).value_parser(BoolishValueParser::new()),
         ArgAction::Append => flag.num_args(0..=1),
@@ -78,7 +78,7 @@ fn long(flag: &Arg) -> &str {
 }
 
 /// Parses a variable's value with the parser of its flag, and updates the settings.
-fn set(settings: &mut Flags, flag: &Arg, value: &OsStr) -> Result<()> {
+fn set(settings: &mut Source, flag: &Arg, value: &OsStr) -> Result<()> {
     let command = Command::new("run").no_binary_name(true).args(flags());
     let matches = command.try_get_matches_from(arguments(flag, value)?);
     let updated = matches.and_then(|it| settings.update_from_arg_matches(&it));

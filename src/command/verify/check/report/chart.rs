@@ -3,7 +3,7 @@
 
 use maud::{Markup, PreEscaped, html};
 use rumormill::models::exact::Extremes;
-use rumormill::models::plot::{Axis, Plot, Series, Shape, Spot};
+use rumormill::models::plot::{Axis, DataPoint, Plot, Series, Shape};
 use rumormill::suites::{ByRound, Goal};
 
 /// Draws a band from the minimum to the maximum probability over all schedulers, and a line for the
@@ -18,13 +18,13 @@ pub(super) fn by_round(goal: &Goal) -> Markup {
     }
 }
 
-fn spot(by: &ByRound) -> Option<Spot> {
+fn spot(by: &ByRound) -> Option<DataPoint> {
     let Extremes { least, uniform, greatest, .. } = &by.probability;
     let (low, high) = (least.approximately()?, greatest.approximately()?);
-    Some(Spot { x: by.round as f64, middle: uniform.approximately()?, low, high })
+    Some(DataPoint { x: by.round as f64, middle: uniform.approximately()?, low, high })
 }
 
-fn plot(spots: Vec<Spot>) -> Plot {
+fn plot(spots: Vec<DataPoint>) -> Plot {
     let makes_no_difference = spots.iter().all(|spot| spot.low == spot.high);
     Plot {
         title: "Probability by the end of each round".into(),

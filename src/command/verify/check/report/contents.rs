@@ -6,7 +6,6 @@ use rumormill::suites::Report;
 
 use super::{Section, anchor, mark, open_mark};
 use crate::command::support::numbers::{count, seconds};
-use crate::command::verify::common::verdicts::shown_properties;
 
 /// Renders a table row for each suite, with its verdict, a link and its size.
 pub(super) fn contents(sections: &[Section]) -> Markup {
@@ -53,8 +52,8 @@ pub(super) fn verdict(section: &Section) -> Markup {
 }
 
 fn properties(report: &Report) -> String {
-    let holding = shown_properties(report).filter(|property| property.is_as_claimed()).count();
-    all_or_some(holding, shown_properties(report).count())
+    let holding = report.properties.iter().filter(|property| property.is_as_claimed()).count();
+    all_or_some(holding, report.properties.len())
 }
 
 fn bugs(report: &Report) -> String {

@@ -10,7 +10,7 @@ use super::troubles::troubles;
 use super::{Section, anchor, answers};
 use crate::command::support::numbers::{count, counted, seconds};
 use crate::command::support::output::quoted;
-use crate::command::verify::common::verdicts::{distinct_bugs, shown_properties};
+use crate::command::verify::common::verdicts::distinct_bugs;
 
 /// The verdict in a few words.
 pub(super) fn title(sections: &[Section]) -> String {
@@ -63,7 +63,7 @@ fn all_troubles(sections: &[Section]) -> Markup {
 /// How much was checked.
 fn totals(sections: &[Section], took: f64) -> Markup {
     let reports: Vec<_> = sections.iter().filter_map(Section::report).collect();
-    let properties = || reports.iter().flat_map(|report| shown_properties(report));
+    let properties = || reports.iter().flat_map(|report| &report.properties);
     let (caught, bugs) = distinct_bugs(&reports);
     let opinions = || reports.iter().flat_map(|report| &report.second_opinions);
     let sum = |of: fn(&Report) -> u64| reports.iter().map(|report| of(report)).sum::<u64>();

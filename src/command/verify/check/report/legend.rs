@@ -6,7 +6,7 @@ use rumormill::models::explore::PropertyKind;
 use super::{anchor, mark, open_mark, run};
 
 /// Each kind of property, what it claims of a predicate `p`, and its counterexample or witness.
-const PROPERTY_KINDS: [(PropertyKind, &str, &str); 7] = [
+const PROPERTY_KINDS: [(PropertyKind, &str, &str); 8] = [
     (
         PropertyKind::Always,
         "p holds in every reachable state.",
@@ -34,6 +34,11 @@ const PROPERTY_KINDS: [(PropertyKind, &str, &str); 7] = [
         PropertyKind::AgainIfFair,
         "The same from every reachable state: whenever p becomes false, it becomes true again.",
         "If it fails: a run as in the row above. p may have been true on the way.",
+    ),
+    (
+        PropertyKind::EventuallyAlways,
+        "p becomes true and stays true, with probability 1 under the same schedulers.",
+        "If it fails: a fair run in which p is false again and again.",
     ),
     (
         PropertyKind::AlmostSurely,

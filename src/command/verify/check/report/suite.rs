@@ -26,8 +26,8 @@ pub(super) fn section(section: &Section) -> Markup {
                 (facts(report))
                 h3 { "Properties" }
                 ul.properties {
-                    @for (index, it) in report.properties.iter().enumerate() {
-                        @if !it.is_vacuous() { (property::item(report, index)) }
+                    @for index in 0..report.properties.len() {
+                        (property::item(report, index))
                     }
                 }
                 (bug::bugs(report))

@@ -7,9 +7,8 @@ use super::CurrencyDriver;
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
-use crate::cluster::services::map::writing::pacing::answers_polls;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Member, Warning};
+use crate::cluster::{Member, Warning};
 use crate::protocols::currency::Request;
 
 /// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
@@ -39,12 +38,10 @@ impl Leaving {
         is_polling: bool,
     ) {
         let view = cx.view;
-        // A replica of an earlier release cannot be asked, but no writer skips it either.
-        let is_earlier = |id| !answers_polls(view, id) && !view.lacks(id, Capability::Map);
-        if map.replica().is_blank() || view.list().is_none() || view.neighbors().any(is_earlier) {
+        if map.replica().is_blank() || view.list().is_none() {
             return;
         }
-        let members = view.neighbors().filter(|id| answers_polls(view, *id)).collect();
+        let members = view.neighbors().collect();
         let mut writers = Vec::from_iter(currency.machine().surveyed_writers());
         writers.push(map.next_dot().writer);
         let follows_busy_writer = self.busy_at.is_some_and(|at| view.now < at + LONGEST);

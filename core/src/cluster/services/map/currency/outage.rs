@@ -1,7 +1,6 @@
 //! Tells the currency protocol when the node is cut off, and when it is connected again.
 
 use super::CurrencyDriver;
-use crate::cluster::Capability;
 use crate::cluster::lifecycle::{LifecycleView, Severity};
 use crate::protocols::currency::Request;
 use crate::{Event, SocketPeer};
@@ -16,10 +15,7 @@ impl CurrencyDriver {
             None if !self.machine().has_outage() => return,
             None => Request::Reconnected { awaits_members: lifecycle.check_outage().is_err() },
         };
-        let view = lifecycle.view;
-        let without_map = view.neighbors().filter(|id| view.lacks(*id, Capability::Map));
-        self.protocol.observe(view, Event::Request(Request::WithoutMap(without_map.collect())));
-        self.protocol.observe(view, Event::Request(request));
+        self.protocol.observe(lifecycle.view, Event::Request(request));
         self.has_changed = true;
     }
 

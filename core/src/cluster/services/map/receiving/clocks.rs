@@ -18,18 +18,17 @@
 //! future. Its request carries its own time, which prompts the other node to measure the offset
 //! too. Nodes whose clocks agree send nothing.
 //!
-//! Requests and replies are encoded as write acknowledgements for [`NO_WRITER`], which release
-//! 0.1.0 ignores without a warning.
+//! Requests and replies are encoded as write acknowledgements for [`NO_WRITER`].
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
 use crate::SocketPeer;
+use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::services::map::reading::key;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Warning};
 use crate::protocols::map::Entry;
 use crate::transport::frame::{Receipt, WritesAck};
 
@@ -132,7 +131,7 @@ impl Clocks {
 
     fn suspect(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         let view = cx.view;
-        let can_reply = id != view.id() && view.is_live(id) && !view.lacks(id, Capability::Map);
+        let can_reply = id != view.id() && view.is_live(id);
         if can_reply && self.asked.insert(id) {
             send(cx, id, time(view), None);
         }

@@ -7,7 +7,6 @@
 use alloc::vec::Vec;
 
 use crate::SocketPeer;
-use crate::cluster::Capability;
 use crate::cluster::view::NodeView;
 use crate::protocols::currency::Currency;
 
@@ -44,18 +43,15 @@ impl Sources {
         !is_left_behind || is_near(view, member) || self.lagged >= turn(view)
     }
 
-    /// The next members that could replace `source`. Earlier releases do not reply while they are busy.
+    /// The next members that could replace `source`.
     pub(super) fn next_substitutes(
         &mut self,
         view: &NodeView,
         currency: &Currency<SocketPeer>,
         source: SocketPeer,
     ) -> Vec<SocketPeer> {
-        let members = view.neighbors().filter(|id| {
-            *id != source
-                && view.announces(*id, Capability::Currency)
-                && self.admits(view, currency, *id)
-        });
+        let members =
+            view.neighbors().filter(|id| *id != source && self.admits(view, currency, *id));
         self.next(view, members.collect(), SUBSTITUTES)
     }
 

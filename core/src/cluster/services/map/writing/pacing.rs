@@ -3,8 +3,7 @@
 //! Anti-entropy repairs what a slow member misses, so the writer *skips* a slow minority. It waits
 //! only when most of its recipients are behind, which means that the writer itself is too fast.
 //!
-//! A skipped member must [learn](super::polling) that it is stale. The writer therefore still waits
-//! for a member of an earlier release, and for a relay that serves such a member.
+//! A skipped member must [learn](super::polling) that it is stale.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -15,7 +14,7 @@ use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::services::bottlenecks::Bottlenecks;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Metrics, Warning};
+use crate::cluster::{Metrics, Warning};
 use crate::protocols::fanout::Route;
 
 #[derive(Default)]
@@ -32,12 +31,8 @@ pub(crate) struct Pacing {
 
 /// Whether this node may leave a member behind. An overlay has no member list to poll, and a node
 /// with a memory limit has no room for the queues of lagging members.
-pub(crate) fn may_skip(view: &NodeView, member: SocketPeer) -> bool {
-    !view.is_overlay() && !view.config.budget().is_limited() && answers_polls(view, member)
-}
-
-pub(crate) fn answers_polls(view: &NodeView, member: SocketPeer) -> bool {
-    view.get(member).is_some_and(|it| it.announces(Capability::Watermarks))
+pub(crate) fn may_skip(view: &NodeView) -> bool {
+    !view.is_overlay() && !view.config.budget().is_limited()
 }
 
 /// Whether no other member answers. Such a member is never skipped.
@@ -48,14 +43,11 @@ pub(crate) fn is_sole_recipient(cx: &Cx<'_>, member: SocketPeer) -> bool {
 impl Pacing {
     pub(crate) fn on_route(&mut self, view: &NodeView, route: &Route<SocketPeer>) {
         self.children = view.neighbors().map(|member| (member, 1)).collect();
-        self.skippable = view.neighbors().filter(|member| may_skip(view, *member)).collect();
+        self.skippable = view.neighbors().filter(|_| may_skip(view)).collect();
         for (child, share) in route.clone().split(view.config.map_fanout.into()) {
             let served = iter::once(&child).chain(share.iter());
             let recipients = served.filter_map(|member| self.children.remove(member)).sum();
             self.children.insert(child, recipients);
-            if !share.iter().all(|member| self.skippable.contains(member)) {
-                self.skippable.remove(&child);
-            }
         }
     }
 

@@ -120,8 +120,8 @@ impl Polling {
 
     /// Declares all writes due, since no further poll will tell a skipped member of its lag.
     pub(crate) fn close(&mut self, cx: &mut Cx<'_>, next: Dot) {
-        if self.next_round.take().is_some() {
-            let to = Vec::from_iter(cx.view.neighbors().filter(|id| may_skip(cx.view, *id)));
+        if self.next_round.take().is_some() && may_skip(cx.view) {
+            let to = Vec::from_iter(cx.view.neighbors());
             let watermark =
                 Watermark { writer: next.writer, due: next.counter, written: next.counter };
             cx.send(&to, Frame::Extension(Extension::MapPoll { watermark, is_survey: false }));
@@ -129,7 +129,7 @@ impl Polling {
     }
 
     fn include(&mut self, view: &NodeView, member: SocketPeer, written: u64) {
-        if may_skip(view, member) {
+        if may_skip(view) {
             let new = Progress { member, relay: None, sent: 0, acknowledged: 0 };
             self.members.entry(member).or_insert(new).sent = written;
         }

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use super::pacing::{is_sole_recipient, may_skip};
 use super::shedding::Shedding;
 use crate::SocketPeer;
-use crate::cluster::Capability;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::Outlet;
 use crate::protocols::map::Message;
@@ -51,8 +50,8 @@ impl Outlet<Message<SocketPeer>> for Sending {
                 recipients.to_mut().retain(|it| *it != member);
                 cx.transport.paths.dropped += 1;
                 cx.metrics.mechanisms.skipped_members += 1;
-                self.tell(cx, Vec::from([member]), class == Class::Paced);
-                self.tell(cx, served, false);
+                self.tell(cx, Vec::from([member]));
+                self.tell(cx, served);
             }
         }
         cx.transport.send_bulk(cx.now, &recipients, class, Bulk::new(&Frame::Map(message)));
@@ -79,20 +78,17 @@ impl Sending {
                 return None;
             }
         };
-        let is_allowed = served.iter().chain([&member]).all(|it| may_skip(cx.view, *it));
-        (is_allowed && !is_sole_recipient(cx, member)).then_some(served)
+        (may_skip(cx.view) && !is_sole_recipient(cx, member)).then_some(served)
     }
 
     /// Tells members that writes have skipped them, at most once per gossip interval.
-    fn tell(&mut self, cx: &mut Cx<'_>, mut members: Vec<SocketPeer>, is_direct: bool) {
+    fn tell(&mut self, cx: &mut Cx<'_>, mut members: Vec<SocketPeer>) {
         self.told.retain(|_, until| cx.now < *until);
-        members.retain(|it| {
-            !self.told.contains_key(it) && cx.view.announces(*it, Capability::Currency)
-        });
+        members.retain(|it| !self.told.contains_key(it));
         if !members.is_empty() {
             let until = cx.now + cx.view.config.gossip_interval;
             self.told.extend(members.iter().map(|it| (*it, until)));
-            let frame = Frame::Extension(Extension::MapSkipped { is_direct });
+            let frame = Frame::Extension(Extension::MapSkipped { reserved: false });
             cx.send_bulk(&members, Class::Plain, &frame, Bytes::new());
         }
     }

@@ -62,19 +62,16 @@ impl Shedding {
         });
         self.is_minority =
             !self.slow.is_empty() && pacing.is_minority(cx, self.slow.keys().copied());
-        if self.is_minority {
+        if self.is_minority && may_skip(cx.view) {
             self.drop_long_queues(cx);
         }
     }
 
-    /// A queued write may be meant for any member behind a relay, so all members must allow a skip.
     fn drop_long_queues(&self, cx: &mut Cx<'_>) {
         for &member in self.slow.keys().filter(|it| self.standing.contains_key(it)) {
-            if cx.view.neighbors().all(|it| may_skip(cx.view, it)) {
-                let dropped = cx.transport.paths.drop_writes(cx.now, member);
-                cx.transport.paths.dropped += dropped;
-                cx.metrics.mechanisms.skipped_members += dropped;
-            }
+            let dropped = cx.transport.paths.drop_writes(cx.now, member);
+            cx.transport.paths.dropped += dropped;
+            cx.metrics.mechanisms.skipped_members += dropped;
         }
     }
 

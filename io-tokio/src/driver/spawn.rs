@@ -1,26 +1,20 @@
 //! Binds a socket and spawns a node.
 
 use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use rumormill_core::driver::{Counters, Driver, DriverError};
-use rumormill_core::protocols::key_rotation::MAX_OPERATIONS;
+use rumormill_core::keys::KeyRing;
 use rumormill_core::wire::Wire;
-use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
+use rumormill_core::{Node, Protocol, SocketPeer};
 use tokio::runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
-use super::config::Config;
 use super::notice_queue::NoticeQueue;
-use super::rotation::Dispatcher;
-use super::sending::{Confirmations, ViewStatus};
 use super::task::{Channels, Task};
-use super::{Handle, Notices};
+use super::{Config, Handle, Notices};
 use crate::net::bind::{SpawnError, bind_error};
 use crate::net::udp::Udp;
-use crate::storage::keys::KeyRing;
 use crate::system::random;
 
 /// Runs a protocol alone on a socket. To run it in a cluster, [host](crate::cluster::hosting) it instead.
@@ -28,8 +22,8 @@ use crate::system::random;
 /// This binds the socket, which determines the node's identity. It passes that identity to
 /// `machine`, which builds the state machine. One task then runs the socket and the state machine.
 ///
-/// If the request queue is full, callers wait. If the notice queue is full, senders of reliable
-/// messages get backpressure, and other notices are dropped and counted.
+/// If the request queue is full, callers wait. If the notice queue is full, further notices
+/// are dropped and counted.
 ///
 /// [`Bound::with_keys`] adds encryption, and `docs/appendix/drivers.md` has an example.
 ///
@@ -55,7 +49,6 @@ where
 pub struct Bound {
     config: Config,
     keys: Option<KeyRing>,
-    key_file: Option<PathBuf>,
     udp: Udp,
     peer: SocketPeer,
     runtime: runtime::Handle,
@@ -84,26 +77,18 @@ impl Bound {
         }
         udp.send_from(advertised.ip());
         let runtime = runtime::Handle::current();
-        Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
+        Ok(Self { config, keys: None, udp, peer, runtime })
     }
 
     /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_core::driver::session)). All nodes of a
     /// cluster need the same keys, or none.
     ///
     /// # Errors
-    /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`](crate::MAX_DATAGRAM).
+    /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`](rumormill_core::driver::MAX_DATAGRAM).
     pub fn with_keys(self, keys: impl Into<Option<KeyRing>>) -> Result<Self, SpawnError> {
         let keys = keys.into();
         check(&self.config, keys.clone())?;
         Ok(Self { keys, ..self })
-    }
-
-    /// Sets the key file. [`spawn`](Self::spawn) [reads](KeyRing::read) it, unless [`with_keys`](Self::with_keys) has
-    /// given the keys. When a [`Coordinator`](crate::rotation::Coordinator) rotates the cluster's key, the node updates
-    /// this file, so that it can rejoin after a restart.
-    #[must_use]
-    pub fn with_key_file(self, file: impl Into<Option<PathBuf>>) -> Self {
-        Self { key_file: file.into(), ..self }
     }
 
     /// The identity of the future node.
@@ -115,7 +100,7 @@ impl Bound {
     /// Starts the node.
     ///
     /// # Errors
-    /// When the state machine was built for another identity than [`peer`](Self::peer), or the key file cannot be read.
+    /// When the state machine was built for another identity than [`peer`](Self::peer).
     pub fn spawn<X: Protocol<SocketPeer>>(
         self,
         node: Node<SocketPeer, X>,
@@ -123,65 +108,31 @@ impl Bound {
     where
         X::Message: Wire,
     {
-        let Self { config, keys, key_file, udp, peer, runtime } = self;
+        let Self { config, keys, udp, peer, runtime } = self;
         if node.me() != peer {
             return Err(SpawnError::Identity { machine: node.me(), bound: peer });
         }
-        let keys = match (keys, &key_file) {
-            (None, Some(file)) => Some(read_keys(&config, file)?),
-            (keys, _) => keys,
-        };
         let (requests, request_queue) = mpsc::channel(queue(config.requests));
         let (commands, command_queue) = mpsc::channel(queue(config.requests));
         let (notify, notices) = NoticeQueue::new(queue(config.notices));
-        let subscribed = Arc::clone(&notify.subscribed);
-        let (report_view, view) = watch::channel(ViewStatus::of(&node, Ticks(0)));
         let (count, counters) = watch::channel(Counters::default());
         let channels = Channels {
             requests: request_queue,
             commands: command_queue,
             notices: notify,
-            view: report_view,
-            tick: config.tick,
-            confirmations: Arc::new(Confirmations::new()),
             counters: count,
         };
-        let confirmations = Arc::downgrade(&channels.confirmations);
-        let tick = config.tick;
-        let weak_commands = commands.downgrade();
         let local_address = udp.address();
         let config = config.driver(keys);
         // The state machine starts within the task, so that `Handle::shutdown` reports its panic.
         let task = runtime.spawn(async move {
             let driver = Driver::new(&config, node, &random(), Duration::ZERO);
-            let mut driver = driver.expect("the settings were checked");
-            let keys = Dispatcher::new(&mut driver, key_file, weak_commands);
-            Task::new(driver, udp, channels, keys).run().await
+            let driver = driver.expect("the settings were checked");
+            Task::new(driver, udp, channels).run().await
         });
         let notices = Some(Notices { notices, counters: counters.clone() });
-        Ok(Handle {
-            peer,
-            local_address,
-            requests,
-            commands,
-            notices,
-            counters,
-            subscribed,
-            view,
-            confirmations,
-            key_operations: Arc::new(Semaphore::new(MAX_OPERATIONS)),
-            tick,
-            task,
-        })
+        Ok(Handle { peer, local_address, requests, commands, notices, counters, task })
     }
-}
-
-fn read_keys(config: &Config, file: &Path) -> Result<KeyRing, SpawnError> {
-    let failed =
-        |error| SpawnError::Socket { address: config.bind, source: io::Error::other(error) };
-    let keys = KeyRing::read(file).map_err(failed)?;
-    check(config, Some(keys.clone()))?;
-    Ok(keys)
 }
 
 fn check(config: &Config, keys: Option<KeyRing>) -> Result<(), SpawnError> {

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use rumormill_core::Epoch;
 use rumormill_core::driver::{DriverConfig, Loss, Recording};
+use rumormill_core::keys::KeyRing;
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 
-use crate::storage::keys::KeyRing;
 use crate::system::epoch_now;
 
-/// The settings of the low-level [`spawn`](crate::spawn). A cluster takes [`cluster::Config`](crate::cluster::Config).
+/// The settings of the low-level [`spawn`](fn@super::spawn). A cluster takes [`cluster::Config`](crate::cluster::Config).
 ///
 /// The settings of the protocol belong to its state machine.
 #[derive(Clone, Debug)]
@@ -30,9 +30,10 @@ pub struct Config {
     /// The length of one of the protocol's [`Ticks`](rumormill_core::Ticks), not zero. Timers have a resolution
     /// of a millisecond.
     pub tick: Duration,
-    /// The largest datagram that is sent or accepted, in bytes, from [`MIN_DATAGRAM`](crate::MIN_DATAGRAM) to
-    /// [`MAX_DATAGRAM`](crate::MAX_DATAGRAM). All nodes of a cluster need the same limit: a node drops longer datagrams,
-    /// and their sender does not notice it.
+    /// The largest datagram that is sent or accepted, in bytes, from
+    /// [`MIN_DATAGRAM`](rumormill_core::driver::MIN_DATAGRAM) to
+    /// [`MAX_DATAGRAM`](rumormill_core::driver::MAX_DATAGRAM). All nodes of a cluster need the same
+    /// limit: a node drops longer datagrams, and their sender does not notice it.
     ///
     /// Encryption adds [`OVERHEAD`](rumormill_core::driver::session::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
@@ -45,15 +46,11 @@ pub struct Config {
     /// ([`Protocol::has_room`](rumormill_core::Protocol::has_room)).
     pub requests: usize,
     /// The capacity of the notice queue; 0 means 1. Further notices are dropped and counted
-    /// ([`Work::missed`](crate::Work::missed)).
-    ///
-    /// Once the application has called [`notices`](crate::Handle::notices), notices about
-    /// [reliable](rumormill_core::Protocol::is_reliable) messages from other nodes are never
-    /// dropped. The queue grows to hold the messages in flight, and their senders get backpressure.
+    /// ([`Work::missed`](rumormill_core::driver::Work::missed)).
     ///
     /// While the queue is more than half full, the node pauses reading its socket, so that the
-    /// application can catch up. Each pause lasts at most 100 ms. There are no further pauses if
-    /// the application has stopped taking notices.
+    /// application can catch up. A pause lasts 100 ms, and is extended while the application keeps
+    /// taking notices. There are no further pauses once the application has stopped taking them.
     pub notices: usize,
     /// The trace to record, if any.
     pub recording: Option<Recording>,
@@ -89,8 +86,7 @@ impl Config {
         driver.rng_seed = self.seed;
         driver.loss = self.loss;
         driver.recording = self.recording.clone();
-        driver.accept_unvalidated = keys.is_none();
-        driver.keys = keys.map(Into::into);
+        driver.keys = keys;
         driver
     }
 }
