@@ -61,7 +61,8 @@ class Host:
 
     def start(self, flags: str, probe_ms: int = 300) -> subprocess.Popen[bytes]:
         """Starts the host's node."""
-        return self.spawn("out", self.command, "run", f"--probe-interval={probe_ms}ms", *flags.split())
+        interval = f"--probe-interval={probe_ms}ms"
+        return self.spawn("out", self.command, "run", interval, *flags.split())
 
     def spawn(self, output: str, *command: str) -> subprocess.Popen[bytes]:
         """Starts a program that prints to this file of the folder, and ends with the test."""

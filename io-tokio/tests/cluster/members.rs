@@ -121,7 +121,7 @@ async fn a_node_warns_once_of_members_with_an_outdated_release() -> Result {
         others.push(other.seed(a.address()).join().await?);
         sleep(secs(5)).await;
     }
-    others[0].send("the end").await?;
+    let _outcome = others[0].send("the end").await?;
 
     let mut warnings = Vec::new();
     find(&mut events, |event| {

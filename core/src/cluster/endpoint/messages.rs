@@ -309,8 +309,7 @@ impl Endpoint {
     /// [`Event::PublicationOutcome`] follows.
     ///
     /// The recipients are the members that match the requirement and subscribe to the topic. A
-    /// member whose subscriptions are unknown is a recipient too, unless it
-    /// [lacks](crate::cluster::Member::lacks) topics.
+    /// member whose subscriptions are unknown is a recipient too.
     ///
     /// A recipient acknowledges when the message is in the queues of its subscriptions. All
     /// recipients are counted, so `error_probability` has no effect.
@@ -350,8 +349,7 @@ impl Endpoint {
 impl Endpoint {
     /// Asks the recipients to run their handler with this [name](crate::subject). The query yields
     /// exactly one [reply](Self::poll_reply) per recipient, at the latest after the timeout. A
-    /// member that has failed or [lacks](Member::lacks) support for queries is reported as silent
-    /// immediately.
+    /// member that has failed is reported as silent immediately.
     ///
     /// # Errors
     /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a

@@ -53,8 +53,7 @@ pub struct Stats {
     /// The statistics for each value of the grouping tag. The key `None` stands for the members
     /// without that tag. Empty if no grouping was requested.
     pub groups: BTreeMap<Option<String>, Summary>,
-    /// The members that have not answered, including members whose release [does not
-    /// support](Member::lacks) statistics.
+    /// The members that have not answered.
     pub silent: Vec<Member>,
     /// When the members were asked, as the time since 1970. Each value was read after that.
     pub started: Duration,

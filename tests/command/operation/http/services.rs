@@ -174,7 +174,7 @@ fn bad_requests_get_their_cause_and_send_nothing() {
         ("POST /publish/a.*", 400, "only a subscription"),
         ("POST /publish/", 400, "empty"),
         ("POST /publish/a?share=2", 400, "share"),
-        ("POST /publish/a?stored", 400, "only to writes"),
+        ("POST /publish/a?stored", 400, "is unknown"),
         ("POST /publish/a?skip_lagging=2", 400, "true or false"),
         ("GET /subscribe/a?drop_oldest=2", 400, "true or false"),
         ("POST /publish/a?retain", 400, "retain"),
