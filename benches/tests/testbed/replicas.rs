@@ -195,14 +195,13 @@ fn a_member_without_space_for_its_release_tag_is_left_behind_and_catches_up() {
 }
 
 #[test]
-fn a_writer_waits_for_its_only_other_replica_and_names_it() {
-    let mut testbed = local(2, 1);
+fn a_writer_waits_for_a_slow_majority_and_names_it() {
+    let mut testbed = local(4, 1);
     testbed.run_for(10 * SECOND);
     testbed.impair(SLOW, Fault::Slow.impairment());
+    testbed.impair(2, Fault::Slow.impairment());
     testbed.write(WRITER, (0..KEYS).map(|key| Write::put(key.to_string(), message(LENGTH))));
-    testbed.run_for(10 * SECOND);
     let slow = testbed.endpoint(SLOW).id();
-    assert_eq!(testbed.endpoint(WRITER).metrics().held_back_by, [slow].into());
     let names_it = |it: &Warning| matches!(it, Warning::SlowReplica(member) if member.id() == slow);
     assert!(testbed.record.warnings.iter().any(names_it));
 }

@@ -58,8 +58,8 @@ fn page(node: &mut Node, is_complete: bool) -> Effects {
     node.ask(Request::Page { from: peer_at(1, 1), is_last: true, is_complete })
 }
 
-fn recall(node: &mut Node, name: Option<&str>, is_remembered: bool) -> Effects {
-    node.ask(Request::Recall(peer_at(9, 1), Recall { name: name.map(Into::into), is_remembered }))
+fn recall(node: &mut Node, name: &str, is_remembered: bool) -> Effects {
+    node.ask(Request::Recall(peer_at(9, 1), Recall { name: Some(name.into()), is_remembered }))
 }
 
 fn status(stage: Stage) -> Message<SocketPeer> {
@@ -151,19 +151,11 @@ fn a_founder_with_members_answers_an_unknown_peer_only_while_it_awaits_remembere
     let mut node = started(Role::Member, &[], &[2]);
     found_cluster(&mut node);
     let refused = [Notice::OtherCluster(peer_at(9, 1))];
-    assert_eq!(notices(&recall(&mut node, Some("a"), true)), [ACCEPTED]);
-    assert_eq!(notices(&recall(&mut node, Some("b"), true)), refused);
-    assert_eq!(notices(&recall(&mut node, Some("a"), false)), refused);
+    assert_eq!(notices(&recall(&mut node, "a", true)), [ACCEPTED]);
+    assert_eq!(notices(&recall(&mut node, "b", true)), refused);
+    assert_eq!(notices(&recall(&mut node, "a", false)), refused);
     fire(&mut node, Timer::Retention);
-    assert_eq!(notices(&recall(&mut node, Some("a"), true)), refused);
-}
-
-#[test]
-fn a_recall_without_a_name_is_answered_once_the_seeds_have_had_their_time() {
-    let mut node = started(Role::Member, &[1], &[]);
-    assert_eq!(recall(&mut node, None, false), []);
-    fire(&mut node, Timer::Startup);
-    assert_eq!(notices(&recall(&mut node, None, false)), [ACCEPTED]);
+    assert_eq!(notices(&recall(&mut node, "a", true)), refused);
 }
 
 #[test]

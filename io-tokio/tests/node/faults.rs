@@ -60,11 +60,11 @@ async fn messages_that_cannot_be_sent_are_counted() {
     let node = parrot(config(), &neighbors).await;
 
     let outgoing = say_to_all(&node, "word".into(), 3).await.outgoing;
-    assert_eq!((outgoing.sent, outgoing.failures.total()), (1, 2));
+    assert_eq!((outgoing.sent, outgoing.unanswered), (1, 2));
 
     let too_long = Bytes::from(vec![0; DEFAULT_MAX_DATAGRAM]);
     let outgoing = say_to_all(&node, too_long, 6).await.outgoing;
-    assert_eq!((outgoing.sent, outgoing.failures.total(), outgoing.too_long), (1, 2, 3));
+    assert_eq!((outgoing.sent, outgoing.unanswered, outgoing.too_long), (1, 2, 3));
 }
 
 async fn say_to_all(node: &Handle<Parrot>, word: Bytes, attempted: u64) -> Counters {

@@ -138,7 +138,7 @@ fn saved(app: &App) -> Vec<Shard> {
 
 /// Starts a member that has no space for its release tag, and so may have a memory limit.
 async fn without_relays(network: &MemoryNetwork, seed: &Cluster) -> Result<Cluster> {
-    Ok(node(network).name("x".repeat(180)).seed(seed.address()).join().await?)
+    Ok(node(network).name("x".repeat(173)).seed(seed.address()).join().await?)
 }
 
 #[tokio::test(start_paused = true)]
