@@ -387,7 +387,11 @@ REGRESSIONS = {
     ),
     "no-pass-has-a-slice": (
         "a_zone_catches_up",
-        Bug("cluster/services/map/repair.rs", "self.machine().is_synchronized()", "false"),
+        Bug(
+            "cluster/services/map/repair.rs",
+            "self.slice.is_over() || !self.admits(cx, source)",
+            "false",
+        ),
     ),
     "only-an-ignored-pass-yields": (
         "answers_that_it_ignores",

@@ -4,6 +4,7 @@ mod absent;
 mod cloning;
 mod confirmations;
 mod consumers;
+mod copying;
 mod durable;
 mod encryption;
 mod executors;

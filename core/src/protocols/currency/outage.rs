@@ -81,7 +81,7 @@ impl<P: Peer> Currency<P> {
 
     /// Whether the replica may lack what `peer` has got during an outage. The node may not list that
     /// peer as live yet, so the status need not show this.
-    pub(super) fn was_cut_off_from(&self, peer: P) -> bool {
+    pub(crate) fn was_cut_off_from(&self, peer: P) -> bool {
         self.outage.as_ref().is_some_and(|it| !it.side.contains(&peer))
     }
 

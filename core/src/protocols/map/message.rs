@@ -165,6 +165,15 @@ impl Answer {
     pub(crate) fn is_cut_short(&self) -> bool {
         self.replies.iter().any(|reply| matches!(reply, Reply::Entries { rest: Some(_), .. }))
     }
+
+    /// The size of its entries.
+    pub(crate) fn size(&self) -> u64 {
+        let size = |reply: &Reply| match reply {
+            Reply::Entries { entries, .. } => entries.iter().map(Entry::size).sum(),
+            _ => 0,
+        };
+        self.replies.iter().map(size).sum()
+    }
 }
 
 /// The reply to one probe. If `rest` is set, the reply was cut short, and covers only the keys

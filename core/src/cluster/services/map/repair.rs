@@ -82,7 +82,10 @@ impl MapService {
             return;
         }
         if self.machine().source() == Some(from) {
-            self.slice.on_answer(self.currency.status(cx.view) != Status::Current);
+            self.slice.on_answer(answer.size());
+            if self.keeps_source(cx) {
+                self.slice.renew();
+            }
         }
         if answer.is_cut_short() {
             self.adapt_window(cx, from);
@@ -99,12 +102,22 @@ impl MapService {
         self.sources.admits(cx.view, self.currency.machine(), member)
     }
 
-    /// Whether the pass with `source` should yield. Passes after a start or an outage have no slice, since
-    /// the replica is marked until such a pass has finished.
+    /// Whether the replica is marked until it has caught up with another one, after a start or an outage.
+    fn is_catching_up(&self) -> bool {
+        !self.machine().is_synchronized() || self.currency.machine().has_outage()
+    }
+
+    /// Whether the latest answer renews the slice.
+    fn keeps_source(&self, cx: &Cx<'_>) -> bool {
+        if self.is_catching_up() {
+            self.slice.is_brisk()
+        } else {
+            self.currency.status(cx.view) != Status::Current
+        }
+    }
+
     fn should_yield(&self, cx: &Cx<'_>, source: SocketPeer) -> bool {
-        let has_slice = self.machine().is_synchronized() && !self.currency.machine().has_outage();
-        let is_ignored = !self.admits(cx, source);
-        has_slice && (self.slice.is_over() || is_ignored)
+        self.slice.is_over() || !self.admits(cx, source)
     }
 
     /// Whether the pass in progress yields to the sender of this digest.
@@ -114,6 +127,14 @@ impl MapService {
             && digest.is_summons()
             && digest.differs_from(map.replica())
             && self.slice.is_prompt(cx, from)
+            && (!self.is_catching_up() || self.ends_mark(from, digest))
+    }
+
+    /// Whether the sender of this digest has all that a start or an outage has left the replica without.
+    /// Any other member would interrupt the only useful pass again and again.
+    fn ends_mark(&self, from: SocketPeer, digest: map::Digest) -> bool {
+        let currency = self.currency.machine();
+        digest.is_synchronized() && (!currency.is_synchronized() || currency.was_cut_off_from(from))
     }
 
     /// Fetches several ranges at once over a long link, as long as the disk keeps up.

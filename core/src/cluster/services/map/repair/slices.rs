@@ -4,7 +4,8 @@
 //!
 //! ```text
 //! a pass has SLICE periods, or twice as many as the pass that it has replaced
-//! an answer renews the slice if the replica is marked       ▷ A fresh replica must look elsewhere, too
+//! after a start or an outage, BRISK bytes for each period of the slice renew it
+//! otherwise an answer renews it if the replica is marked    ▷ A fresh replica must look elsewhere, too
 //! every period, once the slice is over
 //!   ask the next members for their digests
 //!   the first member that replies promptly, and whose replica differs, replaces the source
@@ -24,6 +25,9 @@ use crate::cluster::context::Cx;
 /// The number of the map's periods in a slice. The first period may be almost over when the pass begins.
 const SLICE: u32 = 2;
 
+/// The bytes in each period at which a source is worth keeping, since another one may well be slower.
+const BRISK: u64 = 2 << 20;
+
 /// The number of the map's periods for which an answer may be on its way. A value of the maximum
 /// size takes a minute at 140 kbit/s.
 const LONGEST_ANSWER: u32 = 60;
@@ -35,6 +39,8 @@ const SLACK: Duration = Duration::from_millis(10);
 pub(crate) struct Slice {
     length: u32,
     used: u32,
+    /// The bytes of entries that have arrived in this slice.
+    received: u64,
     /// How long the pass has waited for its next answer.
     unanswered: u32,
     /// When the node last asked for digests.
@@ -43,7 +49,7 @@ pub(crate) struct Slice {
 
 impl Default for Slice {
     fn default() -> Self {
-        Self { length: SLICE, used: 0, unanswered: 0, asked_at: Duration::ZERO }
+        Self { length: SLICE, used: 0, received: 0, unanswered: 0, asked_at: Duration::ZERO }
     }
 }
 
@@ -62,11 +68,18 @@ impl Slice {
         self.unanswered += 1;
     }
 
-    pub(super) fn on_answer(&mut self, is_marked: bool) {
+    pub(super) fn on_answer(&mut self, bytes: u64) {
         self.unanswered = 0;
-        if is_marked {
-            self.used = 0;
-        }
+        self.received += bytes;
+    }
+
+    pub(super) fn is_brisk(&self) -> bool {
+        self.received >= BRISK * u64::from(self.length)
+    }
+
+    pub(super) fn renew(&mut self) {
+        self.used = 0;
+        self.received = 0;
     }
 
     pub(super) fn on_asked(&mut self, now: Duration) {

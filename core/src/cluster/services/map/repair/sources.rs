@@ -43,7 +43,7 @@ impl Sources {
         !is_left_behind || is_near(view, member) || self.lagged >= turn(view)
     }
 
-    /// The next members that could replace `source`.
+    /// The next members that could replace `source`. The first copy stays in the node's zone if it can.
     pub(super) fn next_substitutes(
         &mut self,
         view: &NodeView,
@@ -52,7 +52,11 @@ impl Sources {
     ) -> Vec<SocketPeer> {
         let members =
             view.neighbors().filter(|id| *id != source && self.admits(view, currency, *id));
-        self.next(view, members.collect(), SUBSTITUTES)
+        let mut members = Vec::from_iter(members);
+        if !currency.is_synchronized() && members.iter().any(|id| is_near(view, *id)) {
+            members.retain(|id| is_near(view, *id));
+        }
+        self.next(view, members, SUBSTITUTES)
     }
 
     /// The next member of this node's zone.
