@@ -169,7 +169,7 @@ BUGS = {
     ),
     "a-restarted-seed-is-synchronised": Bug(
         "cluster/services/map/currency/starting.rs",
-        "has_majority && !lifecycle.machine.may_be_restarting()",
+        "has_majority && is_answered && !lifecycle.machine.may_be_restarting()",
         "true",
         search=known(3606),
     ),

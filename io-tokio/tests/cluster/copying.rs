@@ -2,7 +2,7 @@
 
 use rumormill_tokio::cluster::testing::Link;
 use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::{Result, cluster, millis, node, secs, until};
 
@@ -62,5 +62,25 @@ async fn a_returning_member_leaves_a_slow_source() -> Result {
         switches += away.map().status().incomplete_repairs;
     }
     assert!(switches > 0, "no copy has begun at a slow member");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_is_cut_off_during_its_first_copy_stays_unsynchronised() -> Result {
+    for seed in 0..4 {
+        let network = MemoryNetwork::new(seed);
+        let nodes: [_; 3] = cluster(&network).await?;
+        fill(&nodes[0], &nodes).await?;
+        let new = node(&network).seed(nodes[0].address()).start().await?;
+        network.set_link(new.address(), Link::default().rate(2_000_000));
+        until(|| new.map().status().keys > 0).await;
+        network.partition([new.address()], nodes.iter().map(Cluster::address));
+        assert!(timeout(secs(120), new.map().synchronized()).await.is_err(), "seed {seed}");
+        assert!(new.map().status().keys < KEYS);
+
+        network.heal();
+        timeout(secs(120), new.map().synchronized()).await??;
+        assert_eq!(new.map().status().keys, KEYS);
+    }
     Ok(())
 }
