@@ -58,7 +58,6 @@ async fn start_servers(node: ClusterBuilder) -> Result<Vec<Cluster>, Box<dyn Err
     let mut servers = Vec::new();
     for (name, address) in [("web-1", "10.0.0.1:80"), ("web-2", "10.0.0.2:80")] {
         let server = node.clone().name(name).join().await?;
-        server.map().synchronized().await?;
         // The entry is visible while this member lives.
         server.map().put(format!("services/web/{name}"), address).ephemeral().await?;
         servers.push(server);

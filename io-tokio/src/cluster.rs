@@ -295,7 +295,8 @@ impl Cluster {
         self.shared.lock().endpoint.recent_messages()
     }
 
-    /// Whether the node has joined, and still reaches its cluster: the answer to a readiness probe.
+    /// Whether the node has joined, has copied the map, and still reaches its cluster: the answer to a
+    /// readiness probe. [`Endpoint::readiness`] has the rules.
     ///
     /// # Errors
     /// The reason why it is not ready.
@@ -308,6 +309,19 @@ impl Cluster {
     /// # Errors
     /// If the node has left, a setting differs from that of every seed, or a required protocol has stopped.
     pub async fn ready(&self) -> Result<(), NotReady> {
+        self.until_ready(Endpoint::readiness).await
+    }
+
+    /// As [`ready`](Self::ready), for callers that do not use the map. Not part of the public API.
+    #[doc(hidden)]
+    pub async fn ready_without_map(&self) -> Result<(), NotReady> {
+        self.until_ready(Endpoint::readiness_without_map).await
+    }
+
+    async fn until_ready(
+        &self,
+        readiness: fn(&Endpoint) -> Result<(), NotReady>,
+    ) -> Result<(), NotReady> {
         let is_final = |it: &_| {
             matches!(
                 it,
@@ -315,7 +329,7 @@ impl Cluster {
             )
         };
         self.shared.detect_pause(&mut self.shared.lock());
-        self.shared.wait(|state, _| Some(state.endpoint.readiness()).filter(is_final)).await
+        self.shared.wait(|state, _| Some(readiness(&state.endpoint)).filter(is_final)).await
     }
 
     /// Checks whether the [member list](Self::members) is up to date, as far as the node can tell.

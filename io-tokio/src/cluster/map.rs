@@ -61,8 +61,8 @@ impl Cluster {
 }
 
 impl Map {
-    /// The value of a key in the local replica. It may be [stale](Self::freshness), or missing before the
-    /// [first synchronisation](Self::synchronized).
+    /// The value of a key in the local replica. It may be [stale](Self::freshness), or missing on a node
+    /// that has never been [ready](Cluster::ready).
     #[must_use]
     pub fn get(&self, key: &str) -> Option<Bytes> {
         self.item(key).map(|item| item.value())
@@ -132,7 +132,8 @@ impl Map {
     }
 
     /// Waits for the first synchronisation. Afterwards, the replica contains everything that was in
-    /// the map when this node joined.
+    /// the map when this node joined. [`join`](super::ClusterBuilder::join) waits for that, too, but only
+    /// while a copy can come.
     ///
     /// A node without seeds or other members waits for six probe intervals. It may have just
     /// restarted, and the wait gives its former cluster time to find it. An [expected

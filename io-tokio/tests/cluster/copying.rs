@@ -1,12 +1,13 @@
 //! The copy of the map that a new or returning member fetches.
 
 use rumormill_tokio::cluster::testing::Link;
-use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
+use rumormill_tokio::cluster::{Cluster, JoinError, MemoryNetwork, NotReady};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::support::{Result, cluster, millis, node, secs, until};
+use crate::support::{Result, cluster, config, millis, node, secs, until};
 
 const KEYS: u64 = 300;
+const NEW: &str = "127.0.0.1:7999";
 
 /// Writes 3 MB, and waits until `readers` have them.
 async fn fill(writer: &Cluster, readers: &[Cluster]) -> Result {
@@ -81,6 +82,75 @@ async fn a_member_that_is_cut_off_during_its_first_copy_stays_unsynchronised() -
         network.heal();
         timeout(secs(120), new.map().synchronized()).await??;
         assert_eq!(new.map().status().keys, KEYS);
+    }
+    Ok(())
+}
+
+/// The copy takes longer than the timeout.
+#[tokio::test(start_paused = true)]
+async fn a_member_has_the_map_when_it_has_joined() -> Result {
+    let network = MemoryNetwork::new(1);
+    let nodes: [_; 3] = cluster(&network).await?;
+    fill(&nodes[0], &nodes).await?;
+    network.set_link(NEW.parse()?, Link::default().rate(1_000_000));
+    let begun = Instant::now();
+    let new = node(&network).bind(NEW).seed(nodes[0].address()).join().await?;
+    assert_eq!(new.map().status().keys, KEYS);
+    assert!(begun.elapsed() > secs(20));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_join_fails_if_the_node_is_cut_off_during_the_copy() -> Result {
+    let network = MemoryNetwork::new(2);
+    let nodes: [_; 5] = cluster(&network).await?;
+    fill(&nodes[0], &nodes).await?;
+    let address = NEW.parse()?;
+    network.set_link(address, Link::default().rate(1_000_000));
+    let cut_off = async {
+        sleep(secs(5)).await;
+        network.partition([address], nodes.iter().map(Cluster::address));
+    };
+    let (joined, ()) =
+        tokio::join!(node(&network).bind(NEW).seed(nodes[0].address()).join(), cut_off);
+    assert!(matches!(joined, Err(JoinError::NotJoined { .. })), "{joined:?}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lone_founder_waits_only_if_an_earlier_run_may_find_it() -> Result {
+    for (address, expected_size, seconds) in [
+        ("10.0.0.1:7101", None, 5..8),
+        ("10.0.0.1:7101", Some(3), 5..8),
+        ("10.0.0.1:7101", Some(1), 0..1),
+        ("127.0.0.1:7101", None, 0..1),
+    ] {
+        let begun = Instant::now();
+        let founder = node(&MemoryNetwork::new(1)).bind(address);
+        founder.config(config(|it| it.expected_size = expected_size)).join().await?;
+        assert!(seconds.contains(&begun.elapsed().as_secs()), "{address} {expected_size:?}");
+    }
+    Ok(())
+}
+
+/// A StatefulSet starts each pod only while all earlier ones are ready.
+#[tokio::test(start_paused = true)]
+async fn members_stay_ready_while_they_wait_for_the_expected_ones() -> Result {
+    let network = MemoryNetwork::new(3);
+    let pod = node(&network).config(config(|it| it.expected_size = Some(5)));
+    let mut pods = vec![pod.clone().bind("10.0.0.1:7101").join().await?];
+    pods[0].map().put("a", "1").await?;
+    for number in 2..=5 {
+        let new = pod.clone().bind(format!("10.0.0.{number}:7101")).seed(pods[0].address());
+        let new = new.start().await?;
+        assert_eq!(new.readiness(), Err(NotReady::Joining));
+        until(|| {
+            assert!(pods.iter().all(|it| it.readiness().is_ok()));
+            new.readiness().is_ok()
+        })
+        .await;
+        assert_eq!(new.map().get("a"), Some("1".into()));
+        pods.push(new);
     }
     Ok(())
 }

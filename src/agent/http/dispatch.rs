@@ -166,6 +166,7 @@ fn live(service: &Service) -> Response {
 
 async fn ready(service: &Service) -> Response {
     const MAY_BE_FOUND: &str = "members of an earlier run may still find the node";
+    const COPYING: &str = "the node is copying the map";
     let map = service.cluster.map();
     if map.status().catching_up {
         let _may_take_longer = timeout(READY_TIMEOUT, map.synchronized()).await;
@@ -174,6 +175,7 @@ async fn ready(service: &Service) -> Response {
         // The reasons are kept generic, because health probes are not authenticated.
         (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
         (Err(NotReady::Founding), _) => MAY_BE_FOUND,
+        (Err(NotReady::CopyingMap), _) => COPYING,
         (Err(NotReady::Paused), _) => "the node was paused",
         (Err(NotReady::StoreFailed), _) => "the state of the protocols cannot be stored",
         (Err(NotReady::ProtocolStopped), _) => "a required protocol has stopped",
@@ -184,7 +186,7 @@ async fn ready(service: &Service) -> Response {
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",
         (Ok(()), _) if service.cluster.links().is_empty() => MAY_BE_FOUND,
-        (Ok(()), _) => "the node is copying the map",
+        (Ok(()), _) => COPYING,
     };
     text(StatusCode::SERVICE_UNAVAILABLE, obstacle)
 }

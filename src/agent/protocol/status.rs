@@ -187,6 +187,7 @@ pub(in crate::agent) fn has_details(problem: &NotReady) -> bool {
             | NotReady::SeedElsewhere(_)
             | NotReady::AddressLost(_)
             | NotReady::Founding
+            | NotReady::CopyingMap
             | NotReady::StoreFailed
             | NotReady::ProtocolStopped
             | NotReady::InvalidCertificate

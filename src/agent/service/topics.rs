@@ -68,7 +68,9 @@ impl Service {
             Founding | Joining | Mismatch(..) | SeedNotJoined | SeedLeadsBack(_) | SeedElsewhere(_),
         ) = self.cluster.readiness()
         {
-            timeout(JOIN_TIMEOUT, self.cluster.ready()).await.or(Err(SendError::NotJoined))??;
+            timeout(JOIN_TIMEOUT, self.cluster.ready_without_map())
+                .await
+                .or(Err(SendError::NotJoined))??;
         }
         Ok(())
     }

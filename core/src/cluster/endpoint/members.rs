@@ -242,15 +242,31 @@ impl Endpoint {
         }
     }
 
-    /// Checks that the node has joined, and still reaches its cluster.
+    /// Checks that the node has joined, has copied the map, and still reaches its cluster.
     ///
     /// A node that is alone is ready if it has no seeds, or if all other members have left. It is
     /// not ready if the other members have failed. A node that remembers members from an earlier
     /// run first tries to contact them.
     ///
+    /// The node waits for the map only while a copy can come. A client and a full replica do not wait.
+    /// A node below a majority of the [expected size](Config::expected_size) waits only for what its
+    /// neighbours have. A lone founder waits six probe intervals for members of an earlier run, unless
+    /// it has a loopback address or an expected size of 1.
+    ///
     /// # Errors
     /// The reason why it is not ready.
     pub fn readiness(&self) -> Result<(), NotReady> {
+        self.readiness_without_map()?;
+        match self.services.map.currency.awaits_copy(self.lifecycle_view()) {
+            true if self.view.is_alone() => Err(NotReady::Founding),
+            true => Err(NotReady::CopyingMap),
+            false => Ok(()),
+        }
+    }
+
+    /// As [`readiness`](Self::readiness), for callers that do not use the map. Not part of the public API.
+    #[doc(hidden)]
+    pub fn readiness_without_map(&self) -> Result<(), NotReady> {
         self.lifecycle_view().reported_readiness()?;
         match self.services.broadcast.history.is_known() {
             true if self.services.hosting.storage.error().is_some() => Err(NotReady::StoreFailed),

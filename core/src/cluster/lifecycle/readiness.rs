@@ -118,6 +118,11 @@ pub enum NotReady {
         "the node behind a seed advertises {0}, and has not answered at that address; check its firewall and its route, and that this node can use its family, IPv4 or IPv6"
     )]
     SeedElsewhere(SocketAddr),
+    /// The node has joined, but its first copy of the [map](crate::cluster::map) is not complete.
+    #[error(
+        "the node has not copied the map yet; if that lasts, check its links to the other members"
+    )]
+    CopyingMap,
 }
 
 /// What the node has observed of the network.

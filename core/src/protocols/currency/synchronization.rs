@@ -137,6 +137,11 @@ impl<P: Peer> Synchronization<P> {
         self.armed.contains(&Timer::Uncertain) || self.armed.contains(&Timer::Behind)
     }
 
+    /// Whether the replica has caught up with some neighbour.
+    pub(crate) fn has_agreed(&self) -> bool {
+        !self.agreeing.is_empty()
+    }
+
     /// Whether the replica should not yet copy from another zone.
     #[must_use]
     pub fn prefers_zone(&self) -> bool {

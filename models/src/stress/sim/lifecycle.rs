@@ -144,7 +144,9 @@ impl ClusterSim<'_> {
     /// join.
     pub(super) fn notice_readiness(&mut self, pid: Pid) {
         let process = &mut self.cluster.processes[pid];
-        if !process.was_ready && process.is_running_member() && process.endpoint.readiness().is_ok()
+        if !process.was_ready
+            && process.is_running_member()
+            && process.endpoint.readiness_without_map().is_ok()
         {
             process.was_ready = true;
             process.joined = Some(self.cluster.now);

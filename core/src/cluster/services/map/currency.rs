@@ -14,6 +14,7 @@ use core::mem;
 use core::time::Duration;
 
 pub(super) use self::leaving::Leaving;
+use self::starting::FirstCopy;
 use self::writers::Arrivals;
 use super::Machine;
 use crate::cluster::context::Cx;
@@ -34,6 +35,7 @@ const RUNS: usize = 8;
 pub(crate) struct CurrencyDriver {
     pub(in crate::cluster::services) protocol: ServiceMachine<Currency<SocketPeer>>,
     pub(super) arrivals: Arrivals,
+    first_copy: FirstCopy,
     /// Whether the protocol has taken a step, or a member has changed, since `take_change`.
     has_changed: bool,
     /// Whether the pass in progress knows which writes its source has seen.
@@ -46,6 +48,7 @@ impl CurrencyDriver {
         Self {
             protocol: ServiceMachine::new(machine, send, seed),
             arrivals: Arrivals::default(),
+            first_copy: FirstCopy::Sought,
             has_changed: false,
             has_staged: false,
         }
@@ -102,6 +105,9 @@ impl CurrencyDriver {
     ) {
         self.observe(cx, map, &[]);
         let seen = digest.seen().unwrap_or_default();
+        if digest.is_synchronized() && seen > count(map, Counter::All) {
+            self.first_copy = FirstCopy::Offered;
+        }
         self.request(cx, Request::Digest { from, seen, is_complete: digest.is_synchronized() });
     }
 

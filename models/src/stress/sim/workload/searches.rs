@@ -62,8 +62,9 @@ pub(crate) fn on_request(
 
 pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut SearchOracle, pid: Pid) -> Verdict {
     let Process { searches, endpoint, clock, .. } = &mut cluster.processes[pid];
-    let is_due =
-        |_: &mut Search| endpoint.readiness().is_ok() || clock.read(cluster.now) >= TIMEOUT;
+    let is_due = |_: &mut Search| {
+        endpoint.readiness_without_map().is_ok() || clock.read(cluster.now) >= TIMEOUT
+    };
     if let Some(search) = searches.waiting.take_if(is_due) {
         begin(cluster, oracle, pid, search)?;
     }
