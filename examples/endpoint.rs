@@ -33,7 +33,7 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
                 sent => drop(sent?),
             },
             Ok(Err(error)) => return Err(error.into()),
-            Err(TryRecvError::Disconnected) => node.drain_and_leave(now, Duration::from_secs(10)),
+            Err(TryRecvError::Disconnected) => node.leave(now, Duration::from_secs(10)),
             Err(TryRecvError::Empty) => {}
         }
         while let Some(output) = node.poll(now) {

@@ -385,7 +385,7 @@ impl Testbed {
 
     /// Lets a node flush its messages and leave.
     pub fn leave(&mut self, node: usize) {
-        self.nodes[node].endpoint.leave(self.now, Duration::from_secs(5));
+        self.nodes[node].endpoint.leave_within(self.now, Duration::from_secs(5));
         self.turn(node);
     }
 

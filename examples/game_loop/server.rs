@@ -104,7 +104,7 @@ impl Server {
 
     /// Begins to leave. Repeating the call is harmless.
     pub(crate) fn leave(&mut self, now: Duration) {
-        self.node.drain_and_leave(now, TIMEOUT);
+        self.node.leave(now, TIMEOUT);
     }
 
     /// Checks that the closed node has lost nothing.

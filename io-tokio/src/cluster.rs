@@ -441,7 +441,7 @@ impl Cluster {
     /// # Errors
     /// The messages that a live member has not confirmed.
     pub async fn drain_and_leave(&self, timeout: Duration) -> Result<(), Unconfirmed> {
-        self.shared.update(|state, now| state.endpoint.drain_and_leave(now, timeout));
+        self.shared.update(|state, now| state.endpoint.leave(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
     }
@@ -452,7 +452,7 @@ impl Cluster {
     /// # Errors
     /// The messages that a live member has not confirmed.
     pub async fn leave_within(&self, timeout: Duration) -> Result<(), Unconfirmed> {
-        self.shared.update(|state, now| state.endpoint.leave(now, timeout));
+        self.shared.update(|state, now| state.endpoint.leave_within(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
     }
@@ -484,7 +484,7 @@ impl Cluster {
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        self.0.update(|state, now| state.endpoint.drain_and_leave(now, FLUSH_TIMEOUT));
+        self.0.update(|state, now| state.endpoint.leave(now, FLUSH_TIMEOUT));
     }
 }
 

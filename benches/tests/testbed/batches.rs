@@ -129,7 +129,7 @@ fn a_confirmation_and_a_departure_do_not_wait() {
     assert!(feed.0.call(0, |it, now| it.publish_confirmed(now, "a.6", "", &all)).is_ok());
     assert_eq!(feed.arrivals(feed.1), ["a.4", "a.5", "a.6"]);
     assert_eq!(feed.publish("a.7"), Ok(10));
-    feed.0.call(0, |it, now| it.leave(now, INTERVAL));
+    feed.0.call(0, |it, now| it.leave_within(now, INTERVAL));
     assert_eq!(feed.arrivals(feed.1), ["a.7"]);
 }
 
@@ -151,7 +151,7 @@ fn messages_for_separate_subscriptions_overtake_a_waiting_batch() {
     assert_eq!(feed.0.call(0, |it, now| it.publish(now, "b", vec![0; 17_000])), Ok(1));
     assert!(feed.arrivals(feed.1).is_empty());
     assert_eq!(feed.arrivals(direct), ["b"; 3]);
-    feed.0.call(0, |it, now| it.leave(now, INTERVAL));
+    feed.0.call(0, |it, now| it.leave_within(now, INTERVAL));
     assert_eq!(feed.arrivals(feed.1), ["a.4", "a.5"]);
 }
 

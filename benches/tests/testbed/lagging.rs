@@ -288,7 +288,7 @@ fn a_publisher_that_leaves_serves_those_below_a_bad_relay() {
         let mut feed = Feed { length, ..Feed::new(12, zoned) };
         feed.testbed.impair(RELAY, impairment);
         feed.burst(count);
-        feed.testbed.call(0, |it, now| it.leave(now, millis(1000)));
+        feed.testbed.call(0, |it, now| it.leave_within(now, millis(1000)));
         assert!(feed.until(|it| !it.testbed.is_running(0)) <= millis(1100));
         feed.delay(|it| it != RELAY);
         assert!(feed.testbed.endpoint(0).unflushed().is_some());
@@ -301,7 +301,7 @@ fn a_publisher_that_leaves_waits_while_a_subscriber_catches_up() {
         let mut feed = Feed::new(3, |_| Config::default());
         feed.testbed.impair(2, slow(1e6));
         assert!(feed.burst(6000) < millis(2000));
-        feed.testbed.call(0, |it, now| it.drain_and_leave(now, millis(2000)));
+        feed.testbed.call(0, |it, now| it.leave(now, millis(2000)));
         feed.stream(0, 5000);
         feed
     };
@@ -313,7 +313,7 @@ fn a_publisher_that_leaves_waits_while_a_subscriber_catches_up() {
     );
 
     let mut feed = leaving();
-    feed.testbed.call(0, |it, now| it.leave(now, millis(1000)));
+    feed.testbed.call(0, |it, now| it.leave_within(now, millis(1000)));
     assert!(feed.until(has_left) < millis(1500) && feed.testbed.endpoint(0).unflushed().is_some());
 
     let mut feed = leaving();
@@ -345,7 +345,7 @@ fn a_subscriber_with_a_memory_limit_misses_nothing_of_a_burst() {
         });
         (feed.length, feed.readers[0].pace) = (100, pace);
         feed.burst(5000);
-        feed.testbed.call(0, |it, now| it.drain_and_leave(now, millis(1000)));
+        feed.testbed.call(0, |it, now| it.leave(now, millis(1000)));
         feed.delay(|_| true);
     }
 }

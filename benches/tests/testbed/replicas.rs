@@ -34,7 +34,7 @@ fn keys(testbed: &Testbed, node: usize) -> u64 {
 }
 
 fn drain(testbed: &mut Testbed, node: usize) {
-    testbed.call(node, |it, now| it.drain_and_leave(now, 2 * SECOND));
+    testbed.call(node, |it, now| it.leave(now, 2 * SECOND));
 }
 
 fn await_freshness(testbed: &mut Testbed) {
@@ -61,7 +61,7 @@ fn a_writer_that_leaves_at_once_still_tells_a_skipped_replica() {
     testbed.run_for(10 * SECOND);
     testbed.impair(SLOW, Fault::Slow.impairment());
     testbed.write(WRITER, (0..KEYS).map(|key| Write::put(key.to_string(), message(LENGTH))));
-    testbed.call(WRITER, |it, now| it.leave(now, SECOND / 2));
+    testbed.call(WRITER, |it, now| it.leave_within(now, SECOND / 2));
     testbed.run_for(3 * SECOND);
     assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
 }
@@ -81,7 +81,7 @@ fn burst_beside_slow() -> Testbed {
 #[test]
 fn a_replica_learns_of_its_lag_although_the_last_poll_is_lost() {
     let mut testbed = burst_beside_slow();
-    testbed.call(WRITER, |it, now| it.leave(now, 2 * SECOND));
+    testbed.call(WRITER, |it, now| it.leave_within(now, 2 * SECOND));
     testbed.run_for(SECOND * 3 / 2);
     testbed.impair(SLOW, Impairment { loss: 1.0, ..Fault::Slow.impairment() });
     testbed.run_for(SECOND);

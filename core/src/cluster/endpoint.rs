@@ -55,7 +55,7 @@ use crate::transport::path::PathStats;
 ///
 /// These three `poll` methods are all that an event loop needs. Some [outputs](Output) demand an
 /// answer. Begin with [`builder`](Self::builder), and end with
-/// [`drain_and_leave`](Self::drain_and_leave). The page `docs/embedding.md` of the manual is the guide.
+/// [`leave`](Self::leave). The page `docs/embedding.md` of the manual is the guide.
 ///
 /// The other methods are grouped by service. Their `poll_*` methods each read one of the queues that
 /// `poll` merges. Only [`poll_notice`](Self::poll_notice) is needed beside `poll`, for a hosted protocol.
@@ -65,7 +65,7 @@ use crate::transport::path::PathStats;
 /// | [hosted protocols](#hosted-protocols) | [`protocol_request`](Self::protocol_request) |
 /// | [the replicated map](#the-replicated-map) | [`map_write`](Self::map_write), [`map_get`](Self::map_get) |
 /// | [membership](#membership) | [`members`](Self::members), [`readiness`](Self::readiness) |
-/// | [leaving](#leaving) | [`drain_and_leave`](Self::drain_and_leave) |
+/// | [leaving](#leaving) | [`leave`](Self::leave) |
 /// | [encryption](#encryption) | [`rotate_key`](Self::rotate_key) |
 /// | [broadcast](#broadcast) | [`broadcast`](Self::broadcast), [`send`](Self::send) |
 /// | [searching](#searching) | [`search`](Self::search) |

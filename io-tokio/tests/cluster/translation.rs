@@ -255,7 +255,7 @@ fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
         let mut network = Network::new(&[], is_encrypted).with_members(3);
         network.pass(secs(10));
         if has_left {
-            network.nodes[2].leave(network.now, secs(1));
+            network.nodes[2].leave_within(network.now, secs(1));
             network.pass(secs(2));
         }
         network.start_as(2, ([172, 17, 0, 2], 7101).into(), Config::default());

@@ -35,7 +35,7 @@ pub struct Scenario {
     pub(super) has_virtual_seed: bool,
     pub(super) config: Config,
     pub(super) driver: Style,
-    /// Whether the nodes leave by `drain_and_leave`, which has no firm deadline.
+    /// Whether the nodes stop by `leave`, which has no firm deadline.
     pub(super) drains: bool,
     /// Whether each restart of a node has a new name.
     pub(super) renames: bool,

@@ -294,45 +294,45 @@ impl Endpoint {
 
 /// # Leaving
 impl Endpoint {
-    /// Leaves the cluster by a hard deadline. **Shards that have not moved within `timeout` are
-    /// lost, unless the application stores them.** For an orderly shutdown, call
-    /// [`drain_and_leave`](Self::drain_and_leave), as the tokio adapter's `Cluster::leave` does.
-    ///
-    /// The node first waits for its messages to be acknowledged, and hands its shards over to other
-    /// members.
-    ///
-    /// The shards that remain for the last fifth of `timeout`, or the last 5 s if that is shorter,
-    /// are stopped as by their [last holder](crate::cluster::placement::Job::is_last_holder).
-    ///
-    /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
-    /// datagrams are sent. Then check [`flushed`](Self::flushed) and [`unflushed`](Self::unflushed).
-    pub fn leave(&mut self, now: Duration, timeout: Duration) {
-        let is_late = self.lifecycle_view().machine.leaving.has_begun();
-        let end = now.saturating_add(timeout);
-        self.view.leave_by = self.view.leave_by.min(end);
-        self.view.drain_until = self.view.drain_until.min(if is_late { end } else { now });
-        self.each_service(|service, _| service.on_deadline(end, timeout));
-        self.drain_and_leave(now, timeout);
-    }
-
     /// Leaves the cluster gracefully.
     ///
-    /// Like [`leave`](Self::leave), but keeps flushing past the timeout while shards are moving, or
-    /// a subscriber is catching up with this node's publications. A subscriber may be behind by up
-    /// to the [lag allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to
-    /// set a hard deadline.
+    /// For up to `timeout`, the node waits for the members to acknowledge what it has sent, and hands its
+    /// shards over. It then announces its departure, which can take 2 s more.
     ///
-    /// After the flush, the node announces its departure, which can take 2 s beyond the timeout.
+    /// The node stays beyond the timeout while shards are moving, or a subscriber is catching up with
+    /// its publications. A subscriber may be behind by up to the [lag
+    /// allowance](crate::cluster::Config::lag_allowance). A node with the last complete replica of the map
+    /// also stays while another one catches up.
     ///
-    /// A node with the last complete replica of the map also stays while another one catches up.
-    pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
+    /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
+    /// datagrams are sent. Then check [`flushed`](Self::flushed).
+    pub fn leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
         self.drain_placements();
         let flush = self.services.broadcast.to_flush(&self.view, self.services.map.has_written());
         self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
     }
 
-    /// During [`drain_and_leave`](Self::drain_and_leave), returns the subscribers and replicas that
+    /// [`leave`](Self::leave), under the name that `Cluster` has for its form with a timeout.
+    pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
+        self.leave(now, timeout);
+    }
+
+    /// As [`leave`](Self::leave), with a firm deadline. It may follow `leave`. **Shards that have not moved
+    /// within `timeout` are lost, unless the application stores them.**
+    ///
+    /// The shards that remain for the last fifth of `timeout`, or the last 5 s if that is shorter,
+    /// are stopped as by their [last holder](crate::cluster::placement::Job::is_last_holder).
+    pub fn leave_within(&mut self, now: Duration, timeout: Duration) {
+        let is_late = self.lifecycle_view().machine.leaving.has_begun();
+        let end = now.saturating_add(timeout);
+        self.view.leave_by = self.view.leave_by.min(end);
+        self.view.drain_until = self.view.drain_until.min(if is_late { end } else { now });
+        self.each_service(|service, _| service.on_deadline(end, timeout));
+        self.leave(now, timeout);
+    }
+
+    /// During [`leave`](Self::leave), returns the subscribers and replicas that
     /// are still catching up. The node waits for them even past the timeout.
     #[must_use]
     pub fn catching_up(&self) -> Vec<Member> {

@@ -62,7 +62,7 @@ fn the_messages_of_many_origins_that_are_gone_are_skipped() {
         let sender = nodes.add(Endpoint::builder());
         nodes.until(|nodes| nodes.all[sender].readiness().is_ok());
         nodes.send(sender, ["old"]);
-        nodes.all[sender].leave(nodes.now, 2000 * MS);
+        nodes.all[sender].leave_within(nodes.now, 2000 * MS);
         nodes.until(|nodes| nodes.all[sender].poll_timeout().is_none());
     }
     let new = nodes.join_without_history();

@@ -405,7 +405,7 @@ fn a_sender_without_a_slot_is_reported_and_waits_only_for_the_stall_timeout() {
     cluster.wait(2);
     (1..19)
         .filter(|it| *it != SMALL)
-        .for_each(|it| cluster.call(it, |node, now| node.leave(now, 1000 * MS)));
+        .for_each(|it| cluster.call(it, |node, now| node.leave_within(now, 1000 * MS)));
     cluster.add(None);
     cluster.wait(3);
     cluster.broadcast(0, 5, MAX_MESSAGE);

@@ -55,7 +55,7 @@ fn a_pause_that_outlasts_the_retention_brings_no_departed_member_back() {
     config.probe_interval = Some(100 * MS);
     let mut nodes = Nodes::new(6, &config);
     nodes.suspended = vec![2, 3, 5];
-    nodes.all[4].leave(nodes.now, 1000 * MS);
+    nodes.all[4].leave_within(nodes.now, 1000 * MS);
     nodes.wait(750_000 * MS);
     assert_eq!(nodes.all[0].members().len(), 2);
 

@@ -198,7 +198,7 @@ fn a_disk_that_hangs_holds_a_bounded_output_and_clears_readiness() {
 fn a_node_that_leaves_waits_for_its_disk() {
     let mut world = World::new();
     world.call(Op::Add(7)).expect("capacity");
-    world.node.leave(world.now, secs(60));
+    world.node.leave_within(world.now, secs(60));
     (0..30).for_each(|_| world.pass(100 * MS));
     world.sync(Ok(()));
     (0..30).for_each(|_| world.pass(100 * MS));

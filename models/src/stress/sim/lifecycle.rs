@@ -272,8 +272,8 @@ impl ClusterSim<'_> {
         process.state = State::Leaving;
         let now = process.clock.read(self.cluster.now);
         match self.cluster.scenario.drains {
-            true => process.endpoint.drain_and_leave(now, FLUSH_TIMEOUT),
-            false => process.endpoint.leave(now, FLUSH_TIMEOUT),
+            true => process.endpoint.leave(now, FLUSH_TIMEOUT),
+            false => process.endpoint.leave_within(now, FLUSH_TIMEOUT),
         }
         if !process.is_client() {
             self.cluster.audiences.stop(self.cluster.now, pid);

@@ -123,7 +123,7 @@ pub(crate) fn run(script: &[u8]) -> Report {
                 let _may_be_refused =
                     node.serve_shards(now, "shards", Options::default().shards(8));
             } else if step == DEPARTURE + index * STAGGER {
-                node.leave(now, TIMEOUT);
+                node.leave_within(now, TIMEOUT);
             } else if step % NODES == index {
                 request(node, now, step / NODES);
             }

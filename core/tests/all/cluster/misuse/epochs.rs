@@ -43,7 +43,7 @@ fn a_reused_epoch_is_noticed_before_the_first_confirmed_message() {
     {
         let mut nodes = after_broadcasts(count);
         match has_left {
-            true => nodes.all[2].leave(nodes.now, 1000 * MS),
+            true => nodes.all[2].leave_within(nodes.now, 1000 * MS),
             false => nodes.all[2].abort(),
         }
         (0..10 * downtime).for_each(|_| nodes.pass(100 * MS));
