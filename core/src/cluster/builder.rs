@@ -249,8 +249,11 @@ impl EndpointBuilder {
         *snapshot = snapshot.take().map(|it| it.adopt_from(config.adopt_data_from.as_deref()));
         let members =
             predecessor.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
-        let members = members.cloned().unwrap_or_default();
+        let mut members = members.cloned().unwrap_or_default();
         let foreign = members.foreign_data(id, &config.name).filter(|_| predecessor.is_none());
+        if foreign.is_some() {
+            members.forget_others();
+        }
         let is_contradictory = snapshot.is_some() && config.scheduler.is_some();
         let warnings = [foreign, is_contradictory.then_some(super::Warning::StorageUnderScheduler)];
         let system_time = Duration::from_millis(id.epoch().0);

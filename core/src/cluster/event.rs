@@ -483,13 +483,11 @@ pub enum Warning {
          with `keys_stored`"
     )]
     KeysOverdue,
-    /// The node has started from the stored data of another node, and joins the members that the
-    /// other node knew. Contains that node's name, or its address if it had no name. See
-    /// [`adopt_data_from`](super::Config::adopt_data_from).
+    /// The node has started from the stored data of another node. It keeps the map, but drops the members
+    /// that the other node knew. Contains that node's name, or its address if it had no name.
     #[error(
-        "the data directory was written by the node \"{}\", so this node joins that node's cluster, \
-         whatever its seeds are; if it belongs to a separate cluster, stop it now, give it another \
-         label, and set adopt_data_from to the present label",
+        "the data directory was written by the node \"{}\", so its remembered members are dropped; \
+         this node joins only through its seeds",
         printable(.0)
     )]
     ForeignData(String),

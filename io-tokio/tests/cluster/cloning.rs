@@ -40,7 +40,7 @@ async fn foreign_writer(node: &Cluster) -> Option<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clone_rejoins_with_a_warning_and_a_restarted_node_without_one() -> Result {
+async fn a_restarted_node_rejoins_by_itself_and_a_clone_does_not() -> Result {
     for (stored_name, name, address, expected) in [
         ("db", "staging", CLONE, Some("db")),
         ("db", "", CLONE, Some("db")),
@@ -54,8 +54,27 @@ async fn a_clone_rejoins_with_a_warning_and_a_restarted_node_without_one() -> Re
         let clone =
             node(&network).bind(address).name(name).data_dir(directory.path()).start().await?;
         assert_eq!(foreign_writer(&clone).await.as_deref(), expected, "{stored_name} {name}");
-        until(|| seed.member(clone.id()).is_some()).await;
+        sleep(secs(30)).await;
+        assert_eq!(seed.member(clone.id()).is_some(), expected.is_none(), "{stored_name} {name}");
+        assert_eq!(clone.map().get("flag"), Some("on".into()));
     }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clone_joins_only_through_its_seeds_also_after_a_restart() -> Result {
+    let network = MemoryNetwork::new(5);
+    let directory = tempdir()?;
+    let seed = production(&network, directory.path(), "db").await?;
+    let clone = node(&network).bind(CLONE).name("staging").data_dir(directory.path());
+    for builder in [clone.clone().seed("127.0.0.1:9"), clone.clone(), clone.clone()] {
+        let clone = builder.start().await?;
+        sleep(secs(30)).await;
+        assert_eq!(seed.member(clone.id()), None);
+        clone.abort().await;
+    }
+    let clone = clone.seed(seed.address()).join().await?;
+    assert!(seed.member(clone.id()).is_some());
     Ok(())
 }
 

@@ -59,6 +59,11 @@ impl StoredMembers {
         writer.map(Warning::ForeignData)
     }
 
+    pub(crate) fn forget_others(&mut self) {
+        self.others.clear();
+        self.unlisted.clear();
+    }
+
     /// Builds the request that starts the life cycle protocol. This node is inserted as the first
     /// remembered member, unless the data was stored by a node with another name.
     pub(crate) fn start(

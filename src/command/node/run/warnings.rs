@@ -50,9 +50,6 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::MissingFromSeeds(_) => format!("{warning} (--join, --advertise, --scheduler)"),
         Warning::MapFull => format!("{warning} (--map-capacity)"),
         Warning::AbsentMember(_) => format!("{warning} (`rumormill members forget`)"),
-        Warning::ForeignData(_) => format!(
-            "{warning} (--label, --adopt-data-from). Ignore this if the node was only renamed or has moved"
-        ),
         Warning::NoSizeEstimate => format!("{warning} (--probe-interval)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \
