@@ -18,8 +18,8 @@ pub trait Durable<P: Peer>: Protocol<P> {
     type Stored: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
     /// The version of [`Stored`](Self::Stored), independent of the version of the messages. Raise
-    /// it whenever the type changes, since the encoding has no field names. A node refuses to start
-    /// with a state of a later format.
+    /// it whenever the type changes. A node refuses to start with a state of a later format, or with
+    /// one that the type would misread.
     const FORMAT: u32 = 1;
 
     /// Whether `==` on [`Stored`](Self::Stored) compares everything that is encoded, as it does if

@@ -1,7 +1,15 @@
 //! Encodes and decodes the *record* in which a durable protocol's state is stored.
 //!
-//! A record consists of the protocol's [format version](Durable::FORMAT) as a varint, followed by
-//! the state, encoded with postcard.
+//! | part | encoding |
+//! |---|---|
+//! | [`SIGNED`] | five bytes |
+//! | the [signature] of the state | eight bytes, little-endian |
+//! | the protocol's [format version](Durable::FORMAT) | a varint |
+//! | the state | postcard |
+//!
+//! Records of releases up to 0.1.7 have only the last two parts.
+
+mod signature;
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -9,10 +17,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::any::Any;
 
+use serde::Serialize;
+
 use super::RecoveryError;
 use crate::cluster::Config;
 use crate::contract::durable::assert_durable;
 use crate::{Durable, Encoded, Peer};
+
+/// Begins a record that has a signature. No varint of a format begins like this.
+const SIGNED: [u8; 5] = [0xff; 5];
 
 /// How the state has changed, or the reason why it cannot be stored.
 pub(super) type Update = Result<Comparison, String>;
@@ -74,7 +87,7 @@ impl<X> Codec<X> {
     pub fn transfer(&self, from: &X, to: &mut X) -> Result<(), String> {
         let comparison = (self.update)(from, &mut Verified::default(), &[])?;
         let record = comparison.into_record().unwrap_or_default();
-        check_size(record.len() as u64, Config::default().max_protocol_state)?;
+        check_size(size(&record), Config::default().max_protocol_state)?;
         (self.recover)(to, &record).map_err(|why| format!("it {why}"))
     }
 }
@@ -86,6 +99,11 @@ impl<X> Clone for Codec<X> {
 }
 
 impl<X> Copy for Codec<X> {}
+
+/// The bytes of a record that count towards the limit.
+pub(super) fn size(record: &[u8]) -> u64 {
+    split(record).1.len() as u64
+}
 
 pub(super) fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
     if bytes > limit {
@@ -108,13 +126,12 @@ fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified, former: 
         verified.is_whole_machine = verified.equals(machine);
         return Ok(Comparison::Equal);
     }
-    let record = postcard::to_allocvec(&(X::FORMAT, &state))
-        .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))?;
+    let record = encode(X::FORMAT, &state)?;
     // Both comparisons are needed. `==` may ignore a stored field. The record lacks the fields that
     // serde skips, and a change to such a field must be reported as lost.
     if is_equal && record == former {
         Ok(Comparison::SameRecord)
-    } else if decode::<P, X>(&record).as_ref() != Ok(&state) {
+    } else if decode::<P, X>(split(&record).1).as_ref() != Ok(&state) {
         // Without this round trip, a lossy encoding would show only after a restart.
         Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
     } else {
@@ -127,15 +144,31 @@ fn recover<P: Peer, X: Durable<P>>(machine: &mut X, record: &[u8]) -> Result<(),
     decode::<P, X>(record).map(|state| machine.recover(state))
 }
 
+fn encode<T: Serialize>(format: u32, state: &T) -> Result<Vec<u8>, String> {
+    let signature = signature::of(state).ok_or("it cannot be serialised; simplify its type")?;
+    postcard::to_allocvec(&(SIGNED, signature.to_le_bytes(), format, state))
+        .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))
+}
+
+/// The signature of a record, and the rest.
+fn split(record: &[u8]) -> (Option<u64>, &[u8]) {
+    match record.strip_prefix(&SIGNED).and_then(<[u8]>::split_first_chunk) {
+        Some((signature, rest)) => (Some(u64::from_le_bytes(*signature)), rest),
+        None => (None, record),
+    }
+}
+
 fn decode<P: Peer, X: Durable<P>>(record: &[u8]) -> Result<X::Stored, RecoveryError> {
-    let (format, bytes) = postcard::take_from_bytes(record).or(Err(RecoveryError::Undecodable))?;
+    let (signature, rest) = split(record);
+    let (format, bytes) = postcard::take_from_bytes(rest).or(Err(RecoveryError::Undecodable))?;
     let encoded = Encoded { format, bytes };
     if format > X::FORMAT {
         Err(RecoveryError::LaterFormat(format))
     } else if format < X::FORMAT {
         X::migrate(encoded).ok_or(RecoveryError::NoMigration(format))
     } else {
-        encoded.decode(format).ok_or(RecoveryError::Undecodable)
+        let is_intact = |state: &_| signature.is_none_or(|it| signature::matches(state, bytes, it));
+        encoded.decode(format).filter(is_intact).ok_or(RecoveryError::Undecodable)
     }
 }
 
@@ -145,7 +178,8 @@ mod tests {
 
     use core::cell::Cell;
 
-    use serde::{Deserialize, Serialize};
+    use proptest::prelude::*;
+    use serde::Deserialize;
 
     use super::*;
     use crate::{Context, Never, Protocol, SocketPeer};
@@ -198,13 +232,32 @@ mod tests {
     fn by_default_both_the_state_and_its_record_must_be_unchanged() {
         let mut machine = Tickets::<false>::default();
         let mut verified = Verified::default();
-        let record = [1, 0, 0];
-        let changed = Ok(Comparison::Changed(record.into()));
+        let record = encode(1, &machine).expect("it is simple");
+        let changed = Ok(Comparison::Changed(record.clone()));
         assert_eq!(update(&machine, &mut verified, &record), changed, "the first commit");
         assert_eq!(update(&machine, &mut verified, &record), Ok(Comparison::SameRecord));
         assert_eq!(update(&machine, &mut verified, &[1, 7, 0]), changed);
         machine.skipped = true;
         assert!(update(&machine, &mut verified, &record).is_err());
+    }
+
+    #[test]
+    fn a_record_needs_its_signature_or_none() {
+        let read = |record: &[u8]| decode::<SocketPeer, Tickets<false>>(record).map(|it| it.next);
+        let mut record = encode(1, &Tickets::<false>::default()).expect("it is simple");
+        assert_eq!(read(&record), Ok(0));
+        record[SIGNED.len()] ^= 1;
+        assert_eq!(read(&record), Err(RecoveryError::Undecodable));
+        assert_eq!(read(&[1, 7, 0]), Ok(7));
+    }
+
+    proptest! {
+        #[test]
+        fn any_record_is_read_or_refused(is_signed: bool, rest: Vec<u8>) {
+            let record = [&SIGNED[..5 * usize::from(is_signed)], &rest].concat();
+            let is_read = decode::<SocketPeer, Tickets<false>>(&record).is_ok();
+            prop_assert!(!is_read || !is_signed && rest.len() <= 7);
+        }
     }
 
     #[test]

@@ -122,7 +122,7 @@ impl Runner {
             running: self.phase == Phase::Running,
             panic: panic.cloned(),
             store_error: store_error.cloned(),
-            stored_bytes: storage.map(|it| it.record(name).map_or(0, |it| it.len() as u64)),
+            stored_bytes: storage.map(|it| it.record(name).map_or(0, super::record::size)),
             traffic: Traffic {
                 dropped_notices: work.missed,
                 refused: work.overflows,

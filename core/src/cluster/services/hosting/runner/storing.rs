@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::Runner;
 use crate::cluster::context::Cx;
-use crate::cluster::hosting::record::{Comparison, check_size};
+use crate::cluster::hosting::record::{Comparison, check_size, size};
 use crate::cluster::hosting::{Problem, ProtocolError};
 
 /// The quota charge for an unchanged state is divided by this number if the state was only compared
@@ -77,7 +77,7 @@ impl Runner {
     /// Refuses a record above the size limit. Warns if the record has reached three quarters of the
     /// limit.
     fn admit_record(&self, cx: &mut Cx<'_>, record: Vec<u8>) -> Result<Vec<u8>, String> {
-        let bytes = record.len() as u64;
+        let bytes = size(&record);
         let limit = cx.view.config.max_protocol_state;
         check_size(bytes, limit)?;
         if 4 * bytes >= 3 * limit {
