@@ -39,4 +39,5 @@ mod topics;
 mod translation;
 mod turnover;
 mod virtual_seeds;
+mod writing;
 mod zones;

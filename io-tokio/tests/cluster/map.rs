@@ -67,7 +67,7 @@ async fn both_sides_of_a_partition_write_and_the_later_write_wins() -> Result {
     c.map().put("right", "c").await?;
     sleep(secs(60)).await;
     a.map().put("left", "a").await?;
-    let outcome = a.map().put("both", "later").confirmed_by(All).await?;
+    let outcome = a.map().put("both", "later").confirmed_by(All).trust_member_list().await?;
     assert!(matches!(outcome, Outcome::Missed(reach) if (reach.have, reach.of) == (1, 3)));
     let refused = a.map().put("never", "x").confirmed_by(Recipients::live()).await;
     assert!(matches!(refused, Err(WriteError::Unconfirmable(SendError::Uncertain(_)))));

@@ -118,6 +118,7 @@ fn refusal(
 ) -> WriteFailure {
     let reason = match (&error, wanted) {
         (WriteError::Unconfirmable(why), Some(wanted)) => wanted.explain_for_write(cluster, *why),
+        (WriteError::Stale(_), _) => format!("{error}; try again later, or use --at-least"),
         _ => error.to_string(),
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };
