@@ -174,6 +174,9 @@ pub mod unstable {
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;
     }
+    pub mod securing {
+        pub use crate::cluster::endpoint::securing::*;
+    }
     pub mod stack {
         pub use crate::cluster::config::layers::standard_stack;
     }

@@ -29,7 +29,7 @@ use super::protocol::Answer;
 use super::protocol::events::Record;
 use super::protocol::freshness::MapMark;
 use super::protocol::keys::Keys;
-use super::protocol::map::{Delete, Import, Prefix};
+use super::protocol::map::Prefix;
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
 use super::service::accept::back_off;
@@ -345,13 +345,9 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Get(request) => Answer::Value(service.get(&request).await?),
         Request::Put(request) => Answer::Written(service.put(request).await?),
-        Request::Delete(Delete { key, wanted }) => {
-            Answer::Written(service.delete(&key, wanted.as_ref()).await?)
-        }
+        Request::Delete(request) => Answer::Written(service.delete(request).await?),
         Request::DeletePrefix(request) => Answer::Written(service.delete_prefix(&request).await?),
-        Request::Import(Import { entries, wanted }) => {
-            Answer::Written(service.import(entries, wanted.as_ref()).await?)
-        }
+        Request::Import(request) => Answer::Written(service.import(request).await?),
         Request::Publish(request) => Answer::Published(service.publish(request).await?),
         Request::Stats(request) => Answer::Stats(service.stats(request).await?.into()),
         Request::Reachability(_) => Answer::Reachability(service.reachability().await?.into()),

@@ -178,6 +178,14 @@ BUGS = {
     "stored-before-the-commit": Bug(
         "cluster/services/map/receiving/acknowledging.rs", "it.prefix(writer)", "have"
     ),
+    "a-plain-write-returns-before-it-has-spread": Bug(
+        "cluster/services/map.rs",
+        "self.is_only_holder(cx.view) && cx.lifecycle.is_rightly_alone()",
+        "true",
+    ),
+    "a-plain-write-asks-nobody": Bug(
+        "cluster/services/map/writing/securing.rs", "self.witnesses.clone()", "Vec::new()"
+    ),
     "a-failed-commit-is-forgotten": Bug(
         "cluster/services/map/storage.rs", "changed.append(&mut keys)", "()"
     ),

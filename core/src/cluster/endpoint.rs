@@ -15,6 +15,7 @@ mod misuse;
 mod output;
 mod placement;
 pub(crate) mod queueing;
+pub(crate) mod securing;
 mod segments;
 mod turnover;
 mod unanswered;

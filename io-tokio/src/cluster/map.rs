@@ -1,4 +1,4 @@
-//! A replicated map: every member has all keys, reads them locally, and writes even in a partition.
+//! A replicated map: every member has all keys, reads them locally, and can write even in a partition.
 //!
 //! Of two concurrent writes to a key, the one with the later timestamp wins. There is no compare-and-set, no lock and no
 //! transaction. With a [data directory](super::ClusterBuilder::data_dir) the map survives restarts.
@@ -111,6 +111,9 @@ impl Map {
 
     /// Sets the value of a key. A key has 1 to [`MAX_KEY`] bytes and no control character, and a value at most
     /// [`MAX_VALUE`] bytes.
+    ///
+    /// The call returns once another member has the write, or this node's disk. So a loop pays a round trip for
+    /// each write; see [`PendingWrite`] for the rules and for bulk loads.
     pub fn put(&self, key: impl Into<String>, value: impl Into<Bytes>) -> PendingWrite {
         self.write(Write::put(key, value))
     }

@@ -12,12 +12,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::gauges::{CollectionId, Stats};
-use rumormill_core::cluster::map::{WatchId, WriteId};
+use rumormill_core::cluster::map::{WatchId, WriteError, WriteId};
 use rumormill_core::cluster::queries::{CallError, QueryId};
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, Requirement, SearchId};
 use rumormill_core::reach::{Millionths, Reach};
 use rumormill_core::unstable::queueing::{self, Ticket};
+use rumormill_core::unstable::securing;
 use rumormill_core::{CallId, SocketPeer};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
@@ -46,6 +47,7 @@ pub(super) struct Waiters {
     /// node has too many confirmations in progress.
     senders: Vec<(Requirement, Arc<Mutex<()>>)>,
     pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
+    pub(super) plain_writes: Calls<WriteId, Result<(), WriteError>>,
     pub(super) watches: Streams<WatchId>,
     /// The hits of each search. The channels need no bound, since the protocol limits the hits.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
@@ -163,6 +165,9 @@ impl Waiters {
         }
         while let Some(ticket) = queueing::poll_dequeued(endpoint) {
             self.tickets.complete(ticket, ());
+        }
+        while let Some((id, result)) = securing::poll(endpoint) {
+            self.plain_writes.complete(id, result);
         }
         while let Some(id) = endpoint.poll_replied() {
             self.queries.remove(id).into_iter().for_each(Waker::wake);

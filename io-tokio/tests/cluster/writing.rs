@@ -1,10 +1,133 @@
 //! What a write to the map promises when it returns.
 
-use rumormill_tokio::cluster::{All, MemoryNetwork, Outcome, Recipients};
-use tokio::time::sleep;
+use rumormill_tokio::cluster::map::WriteError;
+use rumormill_tokio::cluster::testing::Link;
+use rumormill_tokio::cluster::{All, Cluster, MemoryNetwork, NotReady, Outcome, Recipients};
+use tempfile::tempdir;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
 use crate::map::until_all_have;
-use crate::support::{Result, cluster, node, secs};
+use crate::support::{Result, cluster, config, millis, node, secs, until};
+
+#[tokio::test(start_paused = true)]
+async fn a_plain_write_survives_a_crash_right_after_it() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [seed] = cluster(&network).await?;
+    for job in 0..20 {
+        let writer = node(&network).seed(seed.address()).join().await?;
+        network.set_link(writer.address(), Link::default().loss(0.2));
+        writer.map().put(job.to_string(), "done").await?;
+        writer.abort().await;
+        assert_eq!(seed.map().status().keys, job + 1);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn crashed_members_hardly_delay_a_plain_write() -> Result {
+    let network = MemoryNetwork::new(2);
+    let [writer, others @ .., _survivor] = &cluster::<10>(&network).await?;
+    writer.map().put("a", "1").await?;
+    for other in others {
+        other.abort().await;
+        let begun = Instant::now();
+        writer.map().put("a", "2").await?;
+        assert!(begun.elapsed() < millis(100), "{:?}", begun.elapsed());
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_that_are_awaited_together_share_their_acknowledgements() -> Result {
+    let nodes: [_; 10] = cluster(&MemoryNetwork::new(3)).await?;
+    let map = nodes[0].map();
+    map.put("first", "1").await?;
+    let sent = || nodes.iter().map(|it| it.metrics().counters.outgoing.sent).sum::<u64>();
+    let before = sent();
+    let writes =
+        JoinSet::from_iter((0..200).map(|key| map.put(key.to_string(), "1").into_future()));
+    assert!(writes.join_all().await.iter().all(|it| it.is_ok()));
+    assert!(sent() - before < 200, "{} datagrams", sent() - before);
+    Ok(())
+}
+
+/// The earlier writes take 16 s.
+#[tokio::test(start_paused = true)]
+async fn a_plain_write_waits_as_long_as_earlier_writes_arrive() -> Result {
+    let network = MemoryNetwork::new(4);
+    let [a, b] = cluster(&network).await?;
+    network.set_link(a.address(), Link::default().rate(200_000));
+    for key in 0..400 {
+        a.map().put(key.to_string(), vec![0; 1000]).local().await?;
+    }
+    a.map().put("last", "1").await?;
+    assert_eq!(b.map().status().keys, 401);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_cut_off_makes_the_write_and_fails() -> Result {
+    let network = MemoryNetwork::new(5);
+    let [a, b, c] = cluster(&network).await?;
+    network.partition([a.address()], [b.address(), c.address()]);
+    for (key, longest) in [("unnoticed", secs(10)), ("isolated", millis(1))] {
+        let begun = Instant::now();
+        assert!(a.map().put(key, "1").await.is_err_and(|it| it.may_have_been_made()));
+        assert!(begun.elapsed() <= longest, "{key}");
+        until(|| a.readiness() == Err(NotReady::Isolated)).await;
+    }
+    a.map().put("local", "1").local().await?;
+    network.heal();
+    until_all_have(&[&b, &c], &[("unnoticed", "1"), ("isolated", "1"), ("local", "1")]).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_has_never_joined_writes_only_to_a_disk() -> Result {
+    let stray = node(&MemoryNetwork::new(6)).seed("127.0.0.1:9");
+    let in_memory = stray.clone().start().await?;
+    assert_eq!(in_memory.map().put("a", "1").await, Err(WriteError::NotJoined(NotReady::Joining)));
+    assert_eq!(in_memory.map().get("a"), None);
+
+    let directory = tempdir()?;
+    let durable = stray.data_dir(directory.path());
+    let first = durable.clone().start().await?;
+    first.map().put("a", "1").await?;
+    first.abort().await;
+    assert_eq!(durable.start().await?.map().get("a"), Some("1".into()));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_waits_for_the_join() -> Result {
+    let network = MemoryNetwork::new(7);
+    let [seed] = cluster(&network).await?;
+    let new = node(&network).seed(seed.address()).start().await?;
+    new.map().put("a", "1").await?;
+    assert_eq!(seed.map().get("a"), Some("1".into()));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_rightly_alone_writes_at_once() -> Result {
+    let network = MemoryNetwork::new(8);
+    let write = async |node: &Cluster| {
+        let begun = Instant::now();
+        node.map().put("a", "1").await.map(|()| assert!(begun.elapsed().is_zero()))
+    };
+    let founder = node(&network).config(config(|it| it.expected_size = Some(3))).start().await?;
+    write(&founder).await?;
+
+    let [first, last] = cluster(&network).await?;
+    first.leave().await?;
+    write(&last).await?;
+
+    let single = node(&network).config(config(|it| it.expected_size = Some(1))).join().await?;
+    node(&network).seed(single.address()).join().await?.abort().await;
+    until(|| single.links().is_empty()).await;
+    Ok(write(&single).await?)
+}
 
 #[tokio::test(start_paused = true)]
 async fn a_confirmed_write_of_a_new_member_wins_over_a_clock_that_is_ahead() -> Result {

@@ -93,6 +93,8 @@ counters! {
     AwaitedReplica: "departures that waited for a replica",
     ReplicaLossReported: "departures that reported an incomplete replica",
     SuccessionJudged: "departures whose writes were looked for elsewhere",
+    WriteSecured: "exits right after a plain write",
+    WriteUnacknowledged: "plain writes that no member has acknowledged",
     WriteFull: "writes refused: map full",
     WriteUnstored: "writes refused: store failed",
     ReplicaFull: "replicas that were full",

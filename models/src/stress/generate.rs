@@ -174,6 +174,9 @@ impl Scenario {
         if draw.scenario.lingers() {
             draw.announce(uses_map);
         }
+        if uses_map && !draw.scenario.lingers() && draw.one_in(3) {
+            draw.short_jobs();
+        }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }

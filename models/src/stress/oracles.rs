@@ -16,6 +16,7 @@ pub(crate) mod broadcast;
 mod catching_up;
 mod confirmation;
 pub(crate) mod convergence;
+pub(crate) mod exits;
 pub(crate) mod freshness;
 pub(crate) mod history;
 pub(crate) mod isolation;

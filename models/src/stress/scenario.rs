@@ -136,6 +136,10 @@ pub(crate) enum Action {
     },
     Network(Fault, Duration),
     Write(Writes),
+    /// Puts a key as a plain write of a `Cluster` does, and crashes as soon as that returns.
+    WriteAndExit {
+        key: u32,
+    },
     /// Writes an ephemeral map entry, which expires once its writer is gone.
     Register,
     /// Offsets the node's system clock from the true time by this number of seconds.
@@ -546,6 +550,9 @@ impl Step {
                  and queries all for {reply} B"
             ),
             Action::Collect => write!(f, "{node} collects statistics"),
+            Action::WriteAndExit { key } => {
+                write!(f, "{node} puts key {key}, and exits once that has returned")
+            }
             Action::Register => write!(f, "{node} puts an ephemeral entry"),
             Action::SetClock(seconds) => write!(f, "the clock of {node} is off by {seconds} s"),
             Action::FailDisk(time) => write!(f, "the disk of {node} is full for {time:?}"),

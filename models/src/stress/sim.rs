@@ -166,6 +166,10 @@ impl<'a> ClusterSim<'a> {
         process.has_awaited_replica |= mechanisms::awaits_replica(&process.endpoint);
         self.notice_readiness(pid);
         self.run_application(pid)?;
+        if workload::map::has_finished(&mut self.cluster, &self.oracles.map, pid)? {
+            self.crash(pid);
+            return Ok(());
+        }
         self.oracles.succession.check_departure(&self.cluster, &self.oracles.map, pid)?;
         self.transmit(pid);
 

@@ -38,7 +38,8 @@ pub enum Invariant {
     /// Once a replica has deleted or replaced a value, the old value never reappears. The number of
     /// tombstones stays within its limit.
     Deletion,
-    /// A node restores what it has stored, or refuses a damaged disk.
+    /// A node restores what it has stored, or refuses a damaged disk. A plain write returns only once it
+    /// would outlive its process, and does not fail beside a healthy member.
     Durability,
     /// Equal replicas exchange only digests. The traffic needed to repair one differing key is
     /// logarithmic in the number of keys.

@@ -25,15 +25,17 @@ pub(super) fn kind(request: &Request, bytes: usize) -> Kind {
         Put(_) | Delete(_) | DeletePrefix(_) | Import(_) => (Class::Write, "", None),
         Tags(_) | Gauges(_) | Forget(_) | ForgetFailed(_) => (Class::Write, "", None),
     };
-    let is_single = match request {
+    let is_one_step = match request {
         Publish(it) => it.messages.len() == 1,
-        _ => matches!(request, Send(_) | Put(_) | Delete(_) | Tags(_) | Gauges(_)),
+        Put(it) => it.local || it.ephemeral || it.ttl_ms.is_some(),
+        Delete(it) => it.local,
+        _ => matches!(request, Send(_) | Tags(_) | Gauges(_)),
     };
     let asked = selection.map(|it| (it.all, &it.member, &it.tags));
     let confirming = requirement(request)
         .map(|it| (it.all, it.at_least, it.processed, it.share.to_bits(), it.stored, &it.tags));
     let awaited = (discriminant(request), name, asked, confirming);
-    let is_atomic = is_single && confirming.is_none();
+    let is_atomic = is_one_step && confirming.is_none();
     Kind::Operation(Operation::new(class, awaited, bytes as u64, is_atomic).buffered())
 }
 

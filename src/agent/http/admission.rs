@@ -15,7 +15,7 @@ use crate::agent::service::slots::{Class, Kind, Operation};
 const RECIPIENTS: [&str; 7] = ["all", "at_least", "member", "processed", "share", "stored", "tag"];
 
 /// The URL parameters that do not make a request wait for confirmation by other members.
-const UNCONFIRMED: [&str; 4] = ["ephemeral", "error", "skip_lagging", "ttl_ms"];
+const UNCONFIRMED: [&str; 5] = ["ephemeral", "error", "local", "skip_lagging", "ttl_ms"];
 
 /// Classifies a request. `name` is the rest of the path after the route. `length` is the body's
 /// length, if it is known.
@@ -36,11 +36,18 @@ pub(super) fn kind(route: Route, name: &str, head: &Parts, length: Option<u64>) 
     };
     let parameters = || head.uri.query().unwrap_or_default().split_terminator('&');
     let recipients = Vec::from_iter(parameters().filter(|it| is_among(it, &RECIPIENTS)));
+    let is_local_write = route == Key && parameters().any(makes_local);
     let is_atomic = class != Class::Read
-        && matches!(route, Key | Messages | Publish | Reply | Tag | Gauge)
+        && (is_local_write || matches!(route, Messages | Publish | Reply | Tag | Gauge))
         && parameters().all(|it| is_among(it, &UNCONFIRMED));
     let bytes = length.unwrap_or(u64::MAX);
     Kind::Operation(Operation::new(class, (route, name, recipients), bytes, is_atomic))
+}
+
+/// Whether a parameter keeps a write from waiting for another member.
+fn makes_local(parameter: &str) -> bool {
+    let is_false = parameter.to_ascii_lowercase().ends_with("=false");
+    is_among(parameter, &["ephemeral", "local", "ttl_ms"]) && !is_false
 }
 
 fn is_among(parameter: &str, names: &[&str]) -> bool {

@@ -11,6 +11,9 @@ const READ: &str = "GET, HEAD";
 /// The parameters of a delivery requirement.
 const REQUIREMENT: &[&str] = &["all", "at_least", "share", "tag", "trust_list", "within_ms"];
 
+/// The parameters that say how far a write must have spread, besides a requirement.
+const WRITE: &[&str] = &["local", "stored"];
+
 /// The parameters that select the members to ask.
 const SELECTION: &[&str] = &["all", "member", "refuse_stale", "tag", "within_ms"];
 
@@ -108,11 +111,11 @@ impl Route {
             (Self::Members, _) => vec!["refuse_stale", "state", "tag"],
             (Self::Owners, _) => vec!["count", "placement", "refuse_stale"],
             (Self::Messages, _) => [REQUIREMENT, &["doubt", "processed"]].concat(),
-            (Self::Key, &Method::PUT) => [REQUIREMENT, &["ephemeral", "stored", "ttl_ms"]].concat(),
-            (Self::Key, &Method::DELETE) | (Self::Import, _) => [REQUIREMENT, &["stored"]].concat(),
+            (Self::Key, &Method::PUT) => [REQUIREMENT, WRITE, &["ephemeral", "ttl_ms"]].concat(),
+            (Self::Key, &Method::DELETE) | (Self::Import, _) => [REQUIREMENT, WRITE].concat(),
             (Self::Key, _) => vec!["refuse_stale"],
             (Self::List, &Method::DELETE) => {
-                [REQUIREMENT, &["everything", "prefix", "stored"]].concat()
+                [REQUIREMENT, WRITE, &["everything", "prefix"]].concat()
             }
             (Self::List, _) => vec!["after", "limit", "prefix", "preview", "refuse_stale"],
             (Self::Watch, _) => vec!["freshness", "prefix", "refuse_stale"],

@@ -8,6 +8,7 @@ mod entry;
 pub mod import;
 
 use std::num::NonZeroU64;
+use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
 
@@ -58,8 +59,10 @@ pub struct Put {
     pub ephemeral: bool,
     /// The time to live, which implies `ephemeral`.
     pub ttl_ms: Option<NonZeroU64>,
-    /// The delivery requirement. If `None`, the node answers as soon as it has applied the write
-    /// locally.
+    /// Whether the node answers as soon as its own replica has the write.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub local: bool,
+    /// The delivery requirement. If `None`, the node answers once the write would outlive it.
     pub wanted: Option<Confirmation>,
 }
 
@@ -68,6 +71,8 @@ pub struct Put {
 #[serde(deny_unknown_fields)]
 pub struct Delete {
     pub key: String,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub local: bool,
     pub wanted: Option<Confirmation>,
 }
 
@@ -79,6 +84,8 @@ pub struct DeletePrefix {
     /// Whether to delete all keys. Without this flag an empty prefix is refused, because it may
     /// come from an unset shell variable.
     pub everything: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub local: bool,
     pub wanted: Option<Confirmation>,
 }
 
@@ -100,6 +107,8 @@ impl DeletePrefix {
 #[serde(deny_unknown_fields)]
 pub struct Import {
     pub entries: Vec<Entry>,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub local: bool,
     /// The delivery requirement. Confirming this import also confirms all earlier writes of the
     /// node.
     pub wanted: Option<Confirmation>,

@@ -10,15 +10,40 @@ use super::Service;
 use super::freshness::StaleRead;
 use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
-use crate::agent::protocol::map::{Entry, Get, Lookup, Put, Written};
+use crate::agent::protocol::map::{Delete, Entry, Get, Import, Lookup, Put, Written};
 use crate::cluster::Cluster;
 use crate::cluster::map::{Write, WriteError};
 
-/// How long an unconfirmed write may be blocked by backpressure. This exceeds the default time for
-/// which a stalled member can block a writer.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long an unconfirmed write may take until it is made. This exceeds the default time for which a
+/// stalled member can block a writer, and the time for which a write waits for the node to join.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Why a write was not made.
+/// How far a write must have spread before the node answers.
+#[derive(Clone, Copy)]
+enum Wait<'a> {
+    Local,
+    /// Another member has it, or this node's disk.
+    Secure,
+    Confirmed(&'a Confirmation),
+}
+
+impl<'a> Wait<'a> {
+    fn new(local: bool, wanted: Option<&'a Confirmation>) -> Result<Self, WriteFailure> {
+        match wanted {
+            None if local => Ok(Self::Local),
+            None => Ok(Self::Secure),
+            Some(_) if local => {
+                Err(WriteFailure::Invalid("give either `local` or a requirement".into()))
+            }
+            Some(wanted) => {
+                wanted.check_for_write().map_err(WriteFailure::Invalid)?;
+                Ok(Self::Confirmed(wanted))
+            }
+        }
+    }
+}
+
+/// Why a write has failed.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::agent) enum WriteFailure {
     #[error("{0}")]
@@ -37,88 +62,76 @@ impl Service {
     }
 
     pub(in crate::agent) async fn put(&self, request: Put) -> Result<Written, WriteFailure> {
-        let Put { entry, ephemeral, ttl_ms, wanted } = request;
+        let Put { entry, ephemeral, ttl_ms, local, wanted } = request;
         let write = match ttl_ms {
             Some(ttl) => entry.write().ttl(Duration::from_millis(ttl.get())),
             None if ephemeral => entry.write().ephemeral(),
             None => entry.write(),
         };
-        self.write([write].into_iter(), wanted.as_ref()).await
+        self.write([write].into_iter(), Wait::new(local, wanted.as_ref())?).await
     }
 
-    pub(in crate::agent) async fn delete(
-        &self,
-        key: &str,
-        wanted: Option<&Confirmation>,
-    ) -> Result<Written, WriteFailure> {
-        self.write([Write::delete(key)].into_iter(), wanted).await
+    pub(in crate::agent) async fn delete(&self, request: Delete) -> Result<Written, WriteFailure> {
+        let wait = Wait::new(request.local, request.wanted.as_ref())?;
+        self.write([Write::delete(request.key)].into_iter(), wait).await
     }
 
     /// Writes the entries. Writes nothing if they do not all fit into the map, or if the node
-    /// cannot confirm the delivery requirement `wanted`.
-    pub(in crate::agent) async fn import(
-        &self,
-        mut entries: Vec<Entry>,
-        wanted: Option<&Confirmation>,
-    ) -> Result<Written, WriteFailure> {
+    /// cannot confirm the delivery requirement.
+    pub(in crate::agent) async fn import(&self, request: Import) -> Result<Written, WriteFailure> {
+        let Import { mut entries, local, wanted } = request;
+        let wait = Wait::new(local, wanted.as_ref())?;
         let map = self.cluster.map();
         let held = |key: &str| map.item(key).map_or(0, |item| Entry::from(&item).size());
         let status = map.status();
         plan(&mut entries, status.bytes, status.capacity, held)?;
-        if let Some(wanted) = wanted.filter(|_| entries.len() > 1) {
+        if let Some(wanted) = wanted.as_ref().filter(|_| entries.len() > 1) {
             wanted
                 .check_members(&self.cluster)
-                .map_err(|why| refusal(&self.cluster, why, Some(wanted), 0))?;
+                .map_err(|why| refusal(&self.cluster, why, wait, 0))?;
         }
-        self.write(entries.iter().map(Entry::write), wanted).await
+        self.write(entries.iter().map(Entry::write), wait).await
     }
 
-    /// Makes the writes in order. Only the last one is confirmed, since its confirmation covers the
-    /// others.
+    /// Makes the writes in order, and waits for the last one, whose acknowledgements cover the others.
+    /// Without a requirement, it also waits for the first, so that a node that has not joined writes nothing.
     async fn write(
         &self,
         writes: impl ExactSizeIterator<Item = Write>,
-        wanted: Option<&Confirmation>,
+        wait: Wait<'_>,
     ) -> Result<Written, WriteFailure> {
-        wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(WriteFailure::Invalid)?;
         let count = writes.len();
         let mut proof = None;
         for (made, write) in writes.enumerate() {
-            let result = self.write_one(write, wanted.filter(|_| made + 1 == count)).await;
-            proof = result.map_err(|error| refusal(&self.cluster, error, wanted, made))?;
+            let is_awaited = made + 1 == count || made == 0 && matches!(wait, Wait::Secure);
+            let result = self.write_one(write, if is_awaited { wait } else { Wait::Local }).await;
+            proof = result.map_err(|error| refusal(&self.cluster, error, wait, made))?;
         }
         Ok(Written { writes: count, neighbors: self.cluster.links().len(), mark: None, proof })
     }
 
-    async fn write_one(
-        &self,
-        write: Write,
-        wanted: Option<&Confirmation>,
-    ) -> Result<Option<Proof>, WriteError> {
-        match wanted {
-            Some(wanted) => wanted.write(&self.cluster, write).await.map(Some),
-            None => self.write_unconfirmed(write).await.map(|()| None),
-        }
-    }
-
-    async fn write_unconfirmed(&self, write: Write) -> Result<(), WriteError> {
-        timeout(WRITE_TIMEOUT, self.cluster.map().write(write))
-            .await
-            .or(Err(WriteError::Blocked))?
+    async fn write_one(&self, write: Write, wait: Wait<'_>) -> Result<Option<Proof>, WriteError> {
+        let pending = match wait {
+            Wait::Local => self.cluster.map().write(write).local(),
+            Wait::Secure => self.cluster.map().write(write),
+            Wait::Confirmed(wanted) => return wanted.write(&self.cluster, write).await.map(Some),
+        };
+        let made = timeout(WRITE_TIMEOUT, pending.start()).await.or(Err(WriteError::Blocked))??;
+        made.await.map(|()| None)
     }
 }
 
 /// Converts a write error for the client. `made` is the number of writes of this request that had
 /// already succeeded.
-fn refusal(
-    cluster: &Cluster,
-    error: WriteError,
-    wanted: Option<&Confirmation>,
-    made: usize,
-) -> WriteFailure {
-    let reason = match (&error, wanted) {
-        (WriteError::Unconfirmable(why), Some(wanted)) => wanted.explain_for_write(cluster, *why),
+fn refusal(cluster: &Cluster, error: WriteError, wait: Wait<'_>, made: usize) -> WriteFailure {
+    let reason = match (&error, wait) {
+        (WriteError::Unconfirmable(why), Wait::Confirmed(wanted)) => {
+            wanted.explain_for_write(cluster, *why)
+        }
         (WriteError::Stale(_), _) => format!("{error}; try again later, or use --at-least"),
+        (WriteError::NotJoined(_) | WriteError::Unacknowledged, _) => {
+            format!("{error}; to write on this node alone, use --local")
+        }
         _ => error.to_string(),
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };

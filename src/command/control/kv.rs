@@ -25,7 +25,8 @@ use write::Put;
 ///
 /// Reads are local. They wait up to two seconds for the node's first synchronisation, unless it is alone. They warn
 /// if the answer may be stale.
-/// A write is confirmed only if a flag states a requirement, such as --share or --stored; it spreads in any case.
+/// A write returns once another member has it, or the node's disk. A flag such as --share or --stored waits for more,
+/// and --local for less.
 ///
 /// Exit codes: 0 success; 1 the key does not exist, or too many members have failed, left or cannot store the write; 2
 /// an error, or the node's member list or an export may be incomplete; 4 timed out, and the write may still spread.

@@ -39,6 +39,19 @@ impl LifecycleView<'_> {
             && (is_isolated || is_address_taken || self.counted(members).any(|it| !it.is_live()))
     }
 
+    /// Whether the node is the whole cluster: a founder that has met nobody, the last member after the others
+    /// have left, or a lone node that expects no other.
+    pub(crate) fn is_rightly_alone(self) -> bool {
+        self.view.is_alone()
+            && !self.seeks_cluster()
+            && (self.expected_size() == Some(1) || !self.is_isolated(&self.view.members()))
+    }
+
+    /// Whether the node has seeds, and has never joined through them.
+    pub(crate) fn seeks_cluster(self) -> bool {
+        self.is_unjoined() && !self.machine.seeds.is_founder()
+    }
+
     /// Whether the node is alone although it has seeds, and has lost no member to a failure. This
     /// is the case after all other members have left.
     pub(super) fn is_last(self) -> bool {

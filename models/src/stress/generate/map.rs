@@ -10,6 +10,9 @@ use crate::stress::scenario::{Action, Replacement, Writes};
 /// The number of keys that all nodes write to, so that their writes conflict.
 const HOT_KEYS: usize = 3;
 
+/// The first key that only one node writes, before it exits.
+const JOB_KEYS: u32 = 1_000_000;
+
 /// The kinds of activity to choose from. Each adds a few steps at the given time.
 const KINDS: &[fn(&mut Generator, Duration)] = &[
     Generator::conflict,
@@ -41,6 +44,17 @@ impl Generator {
         for _ in 0..self.number(2..=20) {
             let at = self.time_near_a_step();
             self.step(at, |it| Action::Write(it.hot_write()));
+        }
+    }
+
+    /// Nodes exit right after a write, close in time to the other steps, and start again.
+    pub(super) fn short_jobs(&mut self) {
+        for job in 0..self.number(1..=3) {
+            let at = self.time_near_a_step();
+            let node = self.node();
+            self.push(at, node, Action::WriteAndExit { key: JOB_KEYS + job as u32 });
+            let restart = at + self.time(1000..=25_000);
+            self.start(restart, node);
         }
     }
 

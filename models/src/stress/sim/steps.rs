@@ -95,6 +95,9 @@ impl ClusterSim<'_> {
                 placement::call(cluster, &mut oracles.placement, pid, *keys)
             }
             (Action::SetWeight(weight), Some(pid)) => placement::set_weight(cluster, pid, *weight),
+            (Action::WriteAndExit { key }, Some(pid)) => {
+                map::write_last(cluster, oracles, pid, *key)?
+            }
             (Action::Register, Some(pid)) => map::put_ephemeral(cluster, pid),
             (Action::SetClock(seconds), Some(pid)) => {
                 let time =

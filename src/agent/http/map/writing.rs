@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::agent::http::exchange::{Exchange, Failure, Upload, read};
 use crate::agent::http::response::{Response, confirmed};
 use crate::agent::protocol::map::import::{self, ImportError};
-use crate::agent::protocol::map::{DeletePrefix, Entry, Put, Written};
+use crate::agent::protocol::map::{Delete, DeletePrefix, Entry, Import, Put, Written};
 use crate::agent::service::map::WriteFailure;
 use crate::cluster::map::{InvalidEntry, MAX_VALUE, Refusal, WriteError};
 
@@ -35,36 +35,41 @@ impl Exchange {
     ) -> Result<Response, Failure> {
         let ephemeral = self.query.flag("ephemeral")?;
         let ttl_ms = self.query.take("ttl_ms")?;
+        let local = self.query.flag("local")?;
         let wanted = self.query.into_requirement()?;
         let entry = Entry::new(key, read(body, MAX_VALUE).await?)?;
-        Ok(outcome(self.service.put(Put { entry, ephemeral, ttl_ms, wanted }).await?, Vec::new()))
+        let request = Put { entry, ephemeral, ttl_ms, local, wanted };
+        Ok(outcome(self.service.put(request).await?, Vec::new()))
     }
 
-    pub(in crate::agent::http) async fn delete(self, key: &str) -> Result<Response, Failure> {
-        let wanted = self.query.into_requirement()?;
-        Ok(outcome(self.service.delete(key, wanted.as_ref()).await?, Vec::new()))
+    pub(in crate::agent::http) async fn delete(mut self, key: &str) -> Result<Response, Failure> {
+        let local = self.query.flag("local")?;
+        let request = Delete { key: key.into(), local, wanted: self.query.into_requirement()? };
+        Ok(outcome(self.service.delete(request).await?, Vec::new()))
     }
 
     pub(in crate::agent::http) async fn delete_prefix(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
         let prefix = query.prefix()?;
         let everything = query.flag("everything")?;
-        let request = DeletePrefix { prefix, everything, wanted: query.into_requirement()? };
+        let local = query.flag("local")?;
+        let request = DeletePrefix { prefix, everything, local, wanted: query.into_requirement()? };
         Ok(outcome(service.delete_prefix(&request).await?, Vec::new()))
     }
 
     pub(in crate::agent::http) async fn import(
-        self,
+        mut self,
         headers: &HeaderMap,
         body: Upload,
     ) -> Result<Response, Failure> {
+        let local = self.query.flag("local")?;
         let wanted = self.query.into_requirement()?;
         if is_csv(headers) {
             return Err(Failure::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, NO_CSV.into()));
         }
         let file = read(body, LARGEST_IMPORT).await?;
         let (entries, warnings) = import::parse(&file).map_err(WriteFailure::from)?;
-        Ok(outcome(self.service.import(entries, wanted.as_ref()).await?, warnings))
+        Ok(outcome(self.service.import(Import { entries, local, wanted }).await?, warnings))
     }
 }
 
@@ -98,6 +103,7 @@ impl From<WriteFailure> for Failure {
             | Refused(WriteError::Refused(Refusal::Invalid(_)) | WriteError::Overlay, _) => {
                 StatusCode::BAD_REQUEST
             }
+            Refused(error, _) if error.may_have_been_made() => StatusCode::GATEWAY_TIMEOUT,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         Self::new(status, error.to_string())

@@ -94,6 +94,7 @@ mod tests {
                 entry: entry.clone(),
                 ephemeral: true,
                 ttl_ms: None,
+                local: true,
                 wanted: None,
             });
             let line = serde_json::to_string(&put)?;

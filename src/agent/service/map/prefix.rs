@@ -2,8 +2,7 @@
 
 use tokio::task::yield_now;
 
-use super::{Service, WriteFailure, refusal};
-use crate::agent::protocol::confirmation::Confirmation;
+use super::{Service, Wait, WriteFailure, refusal};
 use crate::agent::protocol::map::{DeletePrefix, Written};
 use crate::cluster::map::Write;
 
@@ -16,27 +15,28 @@ impl Service {
         &self,
         request: &DeletePrefix,
     ) -> Result<Written, WriteFailure> {
-        let wanted = request.wanted.as_ref();
         request.check().map_err(WriteFailure::Invalid)?;
-        wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(WriteFailure::Invalid)?;
+        let wait = Wait::new(request.local, request.wanted.as_ref())?;
         let mark = Some(self.map_mark().await);
         let mut keys = self.keys(&request.prefix).await;
         let writes = keys.len();
         // If no key has the prefix, an earlier request may have deleted the keys, but failed to
         // confirm that. Delete an absent key in that case: this changes nothing, but confirming it
         // also confirms the earlier deletes.
-        if keys.is_empty() && wanted.is_some() {
+        if keys.is_empty() && !request.local {
             keys.push(if request.everything { "/".into() } else { request.prefix.clone() });
         }
         let mut proof = None;
         for (made, key) in keys.into_iter().enumerate() {
-            // Only two deletes are confirmed: the first, so that nothing is deleted if the node
-            // rejects the delivery requirement, and the last, whose confirmation covers all earlier
+            // Only two deletes are awaited: the first, so that nothing is deleted if the node
+            // rejects the delivery requirement, and the last, whose acknowledgements cover all earlier
             // ones.
-            let confirmed = wanted.filter(|_| made == 0 || made + 1 == writes);
-            let result = self.write_one(Write::delete(key), confirmed).await;
+            let is_awaited = made == 0 || made + 1 == writes;
+            let result = self
+                .write_one(Write::delete(key), if is_awaited { wait } else { Wait::Local })
+                .await;
             proof = result
-                .map_err(|error| stopped(refusal(&self.cluster, error, wanted, 0), made, writes))?;
+                .map_err(|error| stopped(refusal(&self.cluster, error, wait, 0), made, writes))?;
             share_thread(made).await;
         }
         Ok(Written { writes, neighbors: self.cluster.links().len(), mark, proof })

@@ -88,8 +88,8 @@ impl Operation {
     /// Describes a request of `bytes` bytes. `awaited` identifies what the request waits for, such as
     /// a query's name and recipients. Requests of one class with equal `awaited` form a lane.
     ///
-    /// An *atomic* request has no effect until the moment at which it completes. A single write
-    /// without confirmation is an example. Such a request can begin without a slot, because the
+    /// An *atomic* request has no effect until the moment at which it completes. A single local
+    /// write is an example. Such a request can begin without a slot, because the
     /// server can still cancel and refuse it at any time before that moment.
     pub(in crate::agent) fn new(
         class: Class,

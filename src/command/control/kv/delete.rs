@@ -44,11 +44,12 @@ pub(super) struct Delete {
 pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Result<Outcome> {
     let &Delete { ref key, prefix, everything, ref confirming } = delete;
     let key = key.clone().unwrap_or_default();
+    let local = confirming.local;
     let wanted = confirming.wanted()?;
     if !prefix && !everything {
         Write::delete(&key).validate()?;
         let hint = timeout(HINT_TIMEOUT, hint(target, &key)).await;
-        let request = Request::Delete(map::Delete { key, wanted });
+        let request = Request::Delete(map::Delete { key, local, wanted });
         let written = confirming.send(&mut target.connect().await?, &request).await?;
         let outcome = report(&written, "deleted", output)?;
         if let Ok(Ok(Some(hint))) = hint {
@@ -60,7 +61,7 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
         everything || !key.is_empty(),
         "the prefix is empty, so nothing was deleted; to delete all keys, use --everything"
     );
-    let request = Request::DeletePrefix(DeletePrefix { prefix: key, everything, wanted });
+    let request = Request::DeletePrefix(DeletePrefix { prefix: key, everything, local, wanted });
     let written = send(target, &request).await?;
     if let Some(mark) = &written.mark {
         FreshnessFlag::default().check_map(mark)?;

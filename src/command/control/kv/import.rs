@@ -72,17 +72,20 @@ pub(super) async fn run(target: &Target, import: &Import, output: Output) -> Res
     let entries = prepare(target, import).await.context("nothing was imported")?;
 
     let mut node = target.connect().await?;
-    let mut send = async |batch: &[Entry], is_confirmed: bool| {
-        let wanted = wanted.clone().filter(|_| is_confirmed);
-        confirming
-            .send(&mut node, &Request::Import(map::Import { entries: batch.into(), wanted }))
-            .await
+    let mut send = async |batch: &[Entry], is_awaited: bool| {
+        let local = confirming.local || !is_awaited;
+        let wanted = wanted.clone().filter(|_| is_awaited);
+        let request = Request::Import(map::Import { entries: batch.into(), local, wanted });
+        confirming.send(&mut node, &request).await
     };
-    // Send the first entry alone and with confirmation, so that nothing is written if the node
-    // rejects the delivery requirement.
+    // Send the first entry alone and wait for it, so that nothing is written if the node has not joined,
+    // or rejects the delivery requirement.
     let (first, rest) = entries.split_at(entries.len().min(1));
-    let mut written = send(first, true).await?;
     let total = entries.len();
+    let mut written = send(first, true).await.map_err(|error| match total {
+        ..=1 => error,
+        _ => error.context("the import has stopped at its first key, and can be repeated"),
+    })?;
     for batch in batches(rest) {
         let done = written.writes;
         written = send(batch, done + batch.len() == total).await.with_context(|| {

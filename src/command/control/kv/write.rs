@@ -51,14 +51,17 @@ pub(super) struct ConfirmationFlags {
     /// Wait until the members have stored the write on disk; they need `run --data-dir`
     #[arg(long)]
     stored: bool,
+    /// Return as soon as this node has the write, even if it is cut off; the write is lost if the node stops before it has spread
+    #[arg(long, conflicts_with_all = ["stored", "Requirement"])]
+    pub(super) local: bool,
     #[command(flatten)]
     requirement: Requirement,
 }
 
 impl ConfirmationFlags {
-    /// The requirement; `None` if it is enough that the node applies the write.
+    /// The requirement; `None` for a plain or a local write.
     pub(super) fn wanted(&self) -> Result<Option<Confirmation>> {
-        let &Self { stored, ref requirement } = self;
+        let &Self { stored, ref requirement, .. } = self;
         let wanted = Confirmation { stored, ..requirement.confirmation(0.0)? };
         Ok((stored || requirement.is_stated()).then_some(wanted))
     }
@@ -79,7 +82,8 @@ pub(super) async fn put(target: &Target, put: &Put, output: Output) -> Result<Ou
     let value = payload::read(value.as_deref(), file.as_deref(), MAX_VALUE)?;
     let ttl_ms =
         ttl.and_then(|ttl| NonZeroU64::new(ttl.as_millis().try_into().unwrap_or(u64::MAX)));
-    let put = map::Put { entry: Entry::new(key, value)?, ephemeral: *ephemeral, ttl_ms, wanted };
+    let entry = Entry::new(key, value)?;
+    let put = map::Put { entry, ephemeral: *ephemeral, ttl_ms, local: confirming.local, wanted };
     let written = confirming.send(&mut target.connect().await?, &Request::Put(put)).await?;
     report(&written, "written", output)
 }

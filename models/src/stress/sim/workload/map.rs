@@ -5,11 +5,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
-use rumormill_core::cluster::map::{Refusal, WatchId, Write, WriteError};
+use rumormill_core::cluster::map::{Refusal, WatchId, Write, WriteError, WriteId};
+use rumormill_core::unstable::securing;
 
 use super::{TIMEOUT, requirement};
 use crate::stress::coverage::Counter;
 use crate::stress::oracles::Oracles;
+use crate::stress::oracles::exits::LastWrite;
 use crate::stress::oracles::history::{self, PLAIN, ephemeral_key};
 use crate::stress::oracles::map::MapOracle;
 use crate::stress::scenario::Writes;
@@ -28,6 +30,8 @@ pub(crate) struct MapUser {
     /// waiting after a refusal.
     waiting_since: Option<Duration>,
     pub(crate) has_ephemeral_entry: bool,
+    /// The write after which the application exits. It has no id if it has returned at once.
+    last: Option<(Option<WriteId>, LastWrite)>,
 }
 
 impl MapUser {
@@ -37,6 +41,7 @@ impl MapUser {
             outbox: VecDeque::new(),
             waiting_since: None,
             has_ephemeral_entry: false,
+            last: None,
         }
     }
 }
@@ -54,6 +59,56 @@ pub(crate) fn put_ephemeral(cluster: &mut Cluster<'_>, pid: Pid) {
     let write = Write::put(key, process.name.clone()).ephemeral();
     process.map.has_ephemeral_entry |= process.endpoint.map_write(now, &write).is_ok();
     cluster.wake(pid, cluster.now);
+}
+
+/// Makes the plain write after which the application exits. If the node refuses it, the application goes on.
+pub(crate) fn write_last(
+    cluster: &mut Cluster<'_>,
+    Oracles { map: oracle, lag, .. }: &mut Oracles,
+    pid: Pid,
+    key: u32,
+) -> Verdict {
+    if cluster.processes[pid].map.last.is_some()
+        || cluster.processes[pid].paused_until > cluster.now
+    {
+        return Ok(());
+    }
+    read_watch(cluster, oracle, pid)?;
+    let version = oracle.next_version();
+    let write = Write::put(history::key(key), history::value(version, 4));
+    let process = &mut cluster.processes[pid];
+    let now = process.clock.read(cluster.now);
+    let dot = process.endpoint.map_machine().next_dot();
+    let Ok(id) = securing::write(&mut process.endpoint, now, &write) else { return Ok(()) };
+
+    oracle.check_write(
+        cluster,
+        pid,
+        Writes { key, count: 1, bytes: Some(4), confirmation: None },
+        dot,
+    )?;
+    lag.on_write(oracle);
+    let last = LastWrite::new(cluster, pid, version);
+    cluster.processes[pid].map.last = Some((id, last));
+    cluster.wake(pid, cluster.now);
+    Ok(())
+}
+
+/// Whether the last write has succeeded, so that the process exits now. After an error, it goes on.
+pub(crate) fn has_finished(
+    cluster: &mut Cluster<'_>,
+    oracle: &MapOracle,
+    pid: Pid,
+) -> Result<bool, Failure> {
+    let process = &mut cluster.processes[pid];
+    let result = match process.map.last {
+        Some((None, _)) => Some(Ok(())),
+        _ => securing::poll(&mut process.endpoint).map(|(_, result)| result),
+    };
+    let Some(result) = result else { return Ok(false) };
+    let (_, last) = process.map.last.take().expect("only the last write waits");
+    last.check(cluster, oracle, result.is_ok())?;
+    Ok(result.is_ok() && cluster.processes[pid].state == State::Running)
 }
 
 pub(crate) fn turn(cluster: &mut Cluster<'_>, oracles: &mut Oracles, pid: Pid) -> Verdict {

@@ -36,7 +36,8 @@ async fn every_read_is_marked_or_refused_while_the_node_is_cut_off() -> Result<(
             let (refusal, _) = server.call(&format!("{request}&refuse_stale"), "").await?;
             assert_eq!(refusal, if is_stale { 503 } else { status }, "{request}");
         }
-        for request in ["GET /status", "GET /kv?limit=0", "POST /publish/k", "DELETE /kv?prefix=z"]
+        for request in
+            ["GET /status", "GET /kv?limit=0", "POST /publish/k", "DELETE /kv?prefix=z&local"]
         {
             assert_eq!(
                 server.document(request, "").await?["stale"].is_object(),
@@ -159,5 +160,22 @@ async fn a_batch_of_publications_stays_marked_if_the_node_recovers_before_its_en
     let published = Service::new(&a).publish(batch).await?;
     assert_eq!(a.freshness(), Ok(()));
     assert!(published.stale.is_some());
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_cut_off_reports_no_write_as_done_unless_it_is_local() -> Result<()> {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = pair(&network).await?;
+    let server = Server::new(&a, true)?;
+    network.partition([a.address()], [b.address()]);
+    sleep(OUTAGE).await;
+    for request in ["PUT /kv/k?", "DELETE /kv/k?", "DELETE /kv?prefix=k&", "POST /import?"] {
+        let (status, reason) = server.call(request, "k=v").await?;
+        assert!(status == 504 && reason.contains("was made on this node"), "{request}: {reason}");
+        assert_eq!(server.call(&format!("{request}local"), "k=v").await?.0, 200, "{request}");
+        assert_eq!(server.call(&format!("{request}local&all"), "k=v").await?.0, 400, "{request}");
+    }
+    assert_eq!(server.call("PUT /kv/k?ephemeral", "v").await?.0, 200);
     Ok(())
 }
