@@ -21,7 +21,7 @@ use support::{logs, output, signals};
 pub(crate) enum Outcome {
     /// The subcommand succeeded, and every property that it checked holds.
     Success,
-    /// A property failed, or a replay differed.
+    /// A property failed, a replay differed, or an agent has left with work that may be lost.
     Fails,
     /// Nothing failed, but a limit was reached before everything was checked.
     Incomplete,
@@ -114,7 +114,7 @@ impl Command {
             // A shutdown signal arrived before all output was written.
             false if shuts_down_gracefully => {
                 output::warn_of_unwritten();
-                Ok(Outcome::Success)
+                Ok(Outcome::of(!matches!(outcome, Outcome::Fails)))
             }
             false => signals::exit_interrupted(),
         }

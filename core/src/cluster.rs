@@ -52,7 +52,8 @@ pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use services::search::{Hit, SearchId};
 pub use services::size::{Aggregate, Size};
-pub use services::{Unflushed, gauges, hosting, map, placement, queries, reachability, topics};
+pub use services::unflushed::{LeaveError, Unflushed};
+pub use services::{gauges, hosting, map, placement, queries, reachability, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

@@ -426,12 +426,12 @@ impl Cluster {
     /// The flush also waits for running query handlers. A handler that awaited this call would thus
     /// wait for itself, so it should spawn the call instead.
     ///
-    /// Unconfirmed writes, publications and shards are no error; see [`unflushed`](Self::unflushed).
     /// If the last changes of the map could not be stored, its [status](map::Map::status) has a `store_error` afterwards.
     ///
     /// # Errors
-    /// The messages that a live member has not confirmed; see [`Endpoint::flushed`]. The node has stopped nevertheless.
-    pub async fn leave(&self) -> Result<(), Unconfirmed> {
+    /// The messages, writes, publications and shards that may be lost; see [`Endpoint::flushed`]. The node has
+    /// stopped nevertheless.
+    pub async fn leave(&self) -> Result<(), LeaveError> {
         self.drain_and_leave(FLUSH_TIMEOUT).await
     }
 
@@ -439,8 +439,8 @@ impl Cluster {
     /// departure can take 2 s beyond the timeout.
     ///
     /// # Errors
-    /// The messages that a live member has not confirmed.
-    pub async fn drain_and_leave(&self, timeout: Duration) -> Result<(), Unconfirmed> {
+    /// All that may be lost.
+    pub async fn drain_and_leave(&self, timeout: Duration) -> Result<(), LeaveError> {
         self.shared.update(|state, now| state.endpoint.leave(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
@@ -450,8 +450,8 @@ impl Cluster {
     /// subscriber is still catching up.
     ///
     /// # Errors
-    /// The messages that a live member has not confirmed.
-    pub async fn leave_within(&self, timeout: Duration) -> Result<(), Unconfirmed> {
+    /// All that may be lost.
+    pub async fn leave_within(&self, timeout: Duration) -> Result<(), LeaveError> {
         self.shared.update(|state, now| state.endpoint.leave_within(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
@@ -463,7 +463,7 @@ impl Cluster {
         self.shared.lock().endpoint.catching_up()
     }
 
-    /// After [`leave`](Self::leave): the writes, publications and shards that were unconfirmed, if any.
+    /// After [`leave`](Self::leave): all that remained unconfirmed, even if it was no error.
     #[must_use]
     pub fn unflushed(&self) -> Option<Unflushed> {
         self.shared.lock().endpoint.unflushed()

@@ -21,10 +21,8 @@ mod relay;
 pub(super) mod search;
 pub(super) mod size;
 pub mod topics;
+pub(super) mod unflushed;
 
-use alloc::collections::BTreeMap;
-use alloc::string::String;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::broadcast::Broadcast;
@@ -33,18 +31,18 @@ use self::gauges::GaugesService;
 use self::hosting::Hosting;
 use self::keys::KeyJobs;
 use self::map::MapService;
-use self::placement::{Placements, Shard};
+use self::placement::Placements;
 use self::queries::QueriesService;
 use self::reachability::ReachabilityService;
 use self::search::Searches;
 use self::size::Estimator;
 use self::topics::TopicsService;
+use super::Message;
 use super::context::Cx;
 use super::lifecycle::LifecycleView;
 use super::roll_call::RollCall;
 use super::turnover::Turnover;
 use super::view::{MemberChange, NodeView};
-use super::{Member, Message};
 use crate::SocketPeer;
 use crate::driver::Recordable;
 use crate::trace::Section;
@@ -91,26 +89,6 @@ pub(crate) trait Service {
 
     /// Called when the node stops. `after_flush` is `false` if it is aborted.
     fn close(&mut self, _cx: &mut Cx<'_>, _after_flush: bool) {}
-}
-
-/// The writes, publications and shards that were unconfirmed when a node left; see
-/// [`Endpoint::unflushed`](super::Endpoint::unflushed). They may be lost.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-#[non_exhaustive]
-pub struct Unflushed {
-    /// The members that were asked to confirm this node's map writes and did not. `None` if no
-    /// write is unconfirmed. The list is empty if the node had no member to ask.
-    pub writes: Option<Vec<Member>>,
-    /// The members that were still catching up with the map, if this node had the last complete
-    /// replica.
-    pub replicas: Vec<Member>,
-    /// The live subscribers that had not confirmed all publications.
-    pub publications: Vec<Member>,
-    /// The shards that no other member is known to have taken over, keyed by [placement] name.
-    pub shards: BTreeMap<String, Vec<Shard>>,
-    /// The subset of `shards` that the application has not successfully stopped as their
-    /// [last holder](placement::Job::is_last_holder). A placement without such shards has no entry.
-    pub unstored_shards: BTreeMap<String, Vec<Shard>>,
 }
 
 pub(super) struct Services {
@@ -204,16 +182,6 @@ impl Services {
         ];
         let built_in = built_in.into_iter().chain(self.turnover.recordable());
         self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
-    }
-
-    pub(super) fn unflushed(&self) -> Option<Unflushed> {
-        let writes = self.map.unflushed();
-        let publications = self.topics.unflushed.clone();
-        let shards = self.placements.unflushed.clone();
-        let unstored_shards = self.placements.unstored.clone();
-        let replicas = self.map.incomplete();
-        Some(Unflushed { writes, replicas, publications, shards, unstored_shards })
-            .filter(|it| *it != Unflushed::default())
     }
 
     /// Handles a frame that exceeded the memory limit. The map and topics are told; the other

@@ -2,11 +2,18 @@
 
 use rumormill_tokio::cluster::queries::Answer;
 use rumormill_tokio::cluster::{
-    All, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, SendError,
+    All, Event, LeaveError, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, SendError,
+    Unconfirmed,
 };
 use tokio::time::{Instant, sleep};
 
 use crate::support::*;
+
+#[track_caller]
+fn lost_messages(left: std::result::Result<(), LeaveError>) -> Unconfirmed {
+    let error = left.expect_err("a member lacks messages");
+    error.at_risk().messages.clone().expect("the error lists them")
+}
 
 #[tokio::test(start_paused = true)]
 async fn leaving_flushes_first() -> Result {
@@ -34,7 +41,7 @@ async fn the_error_names_the_unconfirmed_messages() -> Result {
     network.partition([a.address()], [b.address()]);
     a.broadcast("lost").await?;
     a.broadcast("lost").await?;
-    let error = a.leave().await.expect_err("b is cut off");
+    let error = lost_messages(a.leave().await);
     assert_eq!((error.first, error.last, b.metrics().delivered), (1, 2, 1));
     Ok(())
 }
@@ -78,7 +85,7 @@ async fn a_copy_at_a_member_that_leaves_too_is_no_flush() -> Result {
         }
     }
     let errors = <[_; 2]>::from(tokio::join!(a.leave(), b.leave()));
-    let errors = errors.map(|left| left.expect_err("a member lacks messages"));
+    let errors = errors.map(lost_messages);
     assert_eq!(errors[0].first + errors[1].first, slow.metrics().delivered);
     for error in errors {
         assert!(error.last == 2999 && error.to_string().contains("(n2) has not confirmed"));
@@ -104,7 +111,7 @@ async fn a_copy_at_a_node_that_has_not_joined_is_no_flush() -> Result {
     let sender = node(&network).seed(stranded.address()).start().await?;
     sender.broadcast("x").await?;
     until(|| stranded.metrics().delivered == 1).await;
-    let error = sender.leave().await.expect_err("no member of the cluster has it");
+    let error = lost_messages(sender.leave().await);
     assert_eq!((error.first, error.last), (0, 0));
     Ok(())
 }
@@ -237,5 +244,61 @@ fn a_publication_is_open_if_the_runtime_of_its_node_ends() -> Result {
         Result::Ok((publishing, (b, subscription)))
     })?;
     assert!(matches!(paused_runtime()?.block_on(publishing)?, Outcome::Open(_)));
+    Ok(())
+}
+
+/// After the short outage, the node still lists the others as live.
+#[tokio::test(start_paused = true)]
+async fn the_error_lists_the_writes_and_publications_of_a_node_that_is_cut_off() -> Result {
+    for outage in [secs(1), secs(20)] {
+        let network = MemoryNetwork::new(1);
+        let [a, b, c] = cluster(&network).await?;
+        let _orders = b.subscribe("orders").await?;
+        network.partition([a.address()], [b.address(), c.address()]);
+        sleep(outage).await;
+        a.map().put("order", "pizza").local().await?;
+        a.publish("orders", "pizza").await?;
+        let error = a.leave().await.expect_err("nothing has arrived");
+        assert!(error.at_risk().writes.is_some());
+        assert!(error.at_risk().publications.iter().map(|it| it.id()).eq([b.id()]), "{error}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_crashed_member_costs_no_write_and_a_failed_subscriber_no_error() -> Result {
+    let [a, b, _c, crashed] = cluster(&MemoryNetwork::new(1)).await?;
+    let _orders = crashed.subscribe("orders").await?;
+    crashed.abort().await;
+    a.map().put("order", "pizza").local().await?;
+    a.leave_within(secs(1)).await?;
+    until(|| b.member(crashed.id()).is_some_and(|it| !it.is_live())).await;
+    b.publish("orders", "pizza").await?;
+    Ok(b.leave().await?)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ephemeral_entry_is_no_loss() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    a.map().put("order", "pizza").await?;
+    network.partition([a.address()], [b.address()]);
+    a.map().put("service", "up").ephemeral().await?;
+    Ok(a.leave().await?)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_orderly_shutdown_has_no_error() -> Result {
+    for (seed, gap) in (0..).zip([0, 1, 3, 100, 5000]) {
+        let nodes: [_; 3] = cluster(&MemoryNetwork::new(seed)).await?;
+        let stop = async |index: usize| -> Result {
+            let _orders = nodes[index].subscribe("orders").await?;
+            sleep(millis(gap) * index as u32).await;
+            nodes[index].map().put(index.to_string(), "1").local().await?;
+            nodes[index].publish("orders", "pizza").await?;
+            Ok(nodes[index].leave().await?)
+        };
+        tokio::try_join!(stop(0), stop(1), stop(2))?;
+    }
     Ok(())
 }

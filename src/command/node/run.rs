@@ -119,14 +119,21 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     let reloading = Reloading::listen(arguments, &settings)?;
     #[cfg(target_os = "linux")]
     rumormill::agent::handlers::reap_orphans().context("cannot listen for signals")?;
-    let mut process =
-        Process { arguments, node, signals, reloading, lines: None, has_lost_output: false };
+    let mut process = Process {
+        arguments,
+        node,
+        signals,
+        reloading,
+        lines: None,
+        has_lost_output: false,
+        is_flushed: true,
+    };
     let mut moved = serve(&mut process, &settings, share, None).await?;
     while let Some(former) = moved {
         settings = addresses::settings_after_move(arguments, settings, &former);
         moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(former)).await?;
     }
-    Ok(Outcome::Success)
+    Ok(Outcome::of(process.is_flushed))
 }
 
 /// The state of the process that survives when the node restarts at a new address.
@@ -139,6 +146,8 @@ struct Process<'a> {
     lines: Option<input::Backlog>,
     /// Whether the process has already warned that standard output cannot be written.
     has_lost_output: bool,
+    /// Whether the latest node has left without work that may be lost.
+    is_flushed: bool,
 }
 
 /// Runs the node, together with four independent loops: input, output, log and reload.
@@ -146,7 +155,7 @@ struct Process<'a> {
 /// Returns `None` after a shutdown. If the host's address changes, stops the node and returns it.
 /// The caller then passes it back as `former`, to start its successor at the new address.
 async fn serve(
-    Process { arguments, node, signals, reloading, lines, has_lost_output }: &mut Process<'_>,
+    Process { arguments, node, signals, reloading, lines, has_lost_output, is_flushed }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
     former: Option<Cluster>,
@@ -211,7 +220,8 @@ async fn serve(
         _ => backlog.abandon(),
     }
     let moved = ended?;
-    summary::print(&cluster, printer, &log, searches, flushed);
+    summary::print(&cluster, printer, &log, searches, &flushed);
+    *is_flushed = flushed.is_ok();
     #[cfg(unix)]
     if let Some(control) = control {
         control.closed().await;

@@ -15,7 +15,7 @@ use crate::cluster::config::{millionths, ticks};
 use crate::cluster::services::Service;
 use crate::cluster::services::keys::{KeyJobs, with_keys};
 use crate::cluster::{
-    Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed, Unflushed,
+    Aggregate, Event, LeaveError, NextKey, RotateOptions, RotationError, Size, Unflushed,
 };
 use crate::cluster::{
     Config, ConfigError, Encryption, ForgetError, ForwardSecrecy, Links, Member, MemberState,
@@ -354,23 +354,29 @@ impl Endpoint {
         }
     }
 
-    /// After [`leave`](Self::leave), checks that every live member has received this node's
-    /// messages, or has reported them as missed. Members that joined after the last message do not
-    /// count. In an overlay, only the node's children in its broadcast tree count.
+    /// After [`leave`](Self::leave), checks that none of this node's work may be lost:
+    ///
+    /// - Every live member has received its messages, or has reported them as missed. Members that joined
+    ///   after the last message do not count. In an overlay, only the node's children in its broadcast tree
+    ///   count. If the node never joined, no acknowledgement counts.
+    /// - Another member has its writes, or its own disk. No member still needs its replica.
+    /// - The subscribers have its publications.
+    /// - Other members have taken its shards.
+    ///
+    /// It is no error to be the last member with its writes, or the last participant of a placement whose
+    /// shards have stopped in good order.
     ///
     /// # Errors
-    /// The range of messages that are unacknowledged, or that no other node has. If the node never
-    /// joined, the range covers all its messages, because any acknowledgements may have come from
-    /// nodes outside its cluster.
-    pub fn flushed(&self) -> Result<(), Unconfirmed> {
-        self.services.broadcast.flushed(self.lifecycle_view())
+    /// All that may be lost.
+    pub fn flushed(&self) -> Result<(), LeaveError> {
+        self.services.flushed(self.lifecycle_view())
     }
 
-    /// After [`leave`](Self::leave): the writes, publications and shards that remained unconfirmed,
-    /// if any. [`flushed`](Self::flushed) does not report them.
+    /// After [`leave`](Self::leave): all that remained unconfirmed, even if it is no [error](Self::flushed).
     #[must_use]
     pub fn unflushed(&self) -> Option<Unflushed> {
-        self.services.unflushed()
+        Some(self.services.unflushed(self.lifecycle_view()))
+            .filter(|it| *it != Unflushed::default())
     }
 
     /// Whether the node has [left](Self::leave) or was [aborted](Self::abort).

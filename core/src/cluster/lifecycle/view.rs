@@ -47,6 +47,14 @@ impl LifecycleView<'_> {
             && (self.expected_size() == Some(1) || !self.is_isolated(&self.view.members()))
     }
 
+    /// Whether the members that seem to have failed may be running on the other side of a partition.
+    pub(crate) fn may_be_cut_off(self) -> bool {
+        let members = self.view.members();
+        let live = members.iter().filter(|it| it.is_live()).count();
+        let failed = self.counted(&members).filter(|it| !it.is_live()).count();
+        (failed >= live || self.is_isolated(&members)) && !self.is_rightly_alone()
+    }
+
     /// Whether the node has seeds, and has never joined through them.
     pub(crate) fn seeks_cluster(self) -> bool {
         self.is_unjoined() && !self.machine.seeds.is_founder()

@@ -116,6 +116,8 @@ pub(crate) struct Placements {
     pub(super) unflushed: BTreeMap<String, Vec<Shard>>,
     /// The subset of `unflushed` that the application has not stopped as their last holder.
     pub(super) unstored: BTreeMap<String, Vec<Shard>>,
+    /// The placements of which this node was the last participant, and has stopped all shards.
+    pub(super) ended: BTreeSet<String>,
 }
 
 impl Placements {
@@ -459,6 +461,8 @@ impl Service for Placements {
                 Vec::from_iter(shards.iter().copied().filter(|it| !server.is_stored(*it)));
             if !unstored.is_empty() {
                 self.unstored.insert(name.clone(), unstored);
+            } else if !server.has_taker() && !cx.lifecycle.may_be_cut_off() {
+                self.ended.insert(name.clone());
             }
             if !shards.is_empty() {
                 warn(cx, name, Problem::Abandoned(shards.len()));

@@ -652,7 +652,13 @@ impl Service for TopicsService {
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.end_batches(cx, |_| true);
-        for id in self.protocol.machine.unflushed().into_iter().filter(|_| after_flush) {
+        let mut subscribers = self.machine().unflushed();
+        if cx.lifecycle.may_be_cut_off() {
+            let has_failed =
+                |id: &_| cx.view.get(*id).is_some_and(|it| it.state == MemberState::Failed);
+            subscribers.extend(self.machine().unreached().filter(has_failed));
+        }
+        for id in subscribers.into_iter().filter(|_| after_flush) {
             self.unflushed.push(cx.view.describe(id));
             cx.events.warn(Warning::UnconfirmedPublications(cx.view.describe(id)));
         }

@@ -45,6 +45,14 @@ impl<P: Peer> Topics<P> {
         self.lagging().chain(unknown.map(|(peer, _)| *peer)).collect()
     }
 
+    /// The members that are down, and have not acknowledged all publications and gaps.
+    pub(crate) fn unreached(&self) -> impl Iterator<Item = P> {
+        self.links
+            .iter()
+            .filter(|(_, it)| !it.is_up && !it.outbox.is_empty())
+            .map(|(peer, _)| *peer)
+    }
+
     /// Whether this lagging member misses what is published now.
     pub(crate) fn is_skipped(&self, peer: P) -> bool {
         self.links[&peer].is_stalled || self.backlogs.is_dropping(peer)

@@ -164,8 +164,9 @@ async fn a_firm_deadline_ends_a_drain_that_makes_progress() -> Result {
     assert!(tokio::time::timeout(secs(12), c.leave()).await.is_err());
     for node in [c, b] {
         let start = Instant::now();
-        node.leave_within(secs(2)).await?;
-        assert!(start.elapsed() < millis(2200) && !dropped(&node).is_empty());
+        let error = node.leave_within(secs(2)).await.expect_err("shards are left");
+        assert!(start.elapsed() < millis(2200));
+        assert_eq!(error.at_risk().shards["app"], dropped(&node));
     }
     Ok(())
 }

@@ -265,7 +265,7 @@ impl BroadcastOracle {
     pub(crate) fn check_departure(&self, cluster: &Cluster<'_>, sender: Pid) -> Verdict {
         let (process, ledger) = (&cluster.processes[sender], &self.ledgers[sender]);
         let Some(latest) = ledger.messages.last() else { return Ok(()) };
-        if process.endpoint.flushed().is_err() {
+        if process.endpoint.unflushed().is_some_and(|it| it.messages.is_some()) {
             cluster.coverage.count(Counter::Unflushed);
             return Ok(());
         }

@@ -1,13 +1,13 @@
-//! Leaves the cluster gracefully, and logs any delay or possible loss of messages.
+//! Leaves the cluster gracefully, and logs any delay.
 
 use std::pin::pin;
 use std::time::Duration;
 
-use rumormill::cluster::{Cluster, Member, Unconfirmed};
+use rumormill::cluster::{Cluster, LeaveError, Member};
 use tokio::time::{sleep, timeout};
 
 use crate::command::support::confirmation::some_of;
-use crate::command::support::output::{log_info, log_warn};
+use crate::command::support::output::log_info;
 use crate::command::support::signals::{Signals, postpone_forced_exit};
 
 /// How long a leaving node waits for other members to receive its messages. The wait is extended
@@ -18,7 +18,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Flushes and leaves the cluster. A second signal ends the wait for lagging members.
-pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<(), Unconfirmed> {
+pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<(), LeaveError> {
     let mut leaving = pin!(cluster.drain_and_leave(FLUSH_TIMEOUT));
     // Ignore further signals during the normal flush. A supervisor may signal both the process and
     // its process group, and that duplicate must not cut the flush short.
@@ -47,26 +47,6 @@ pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<()
         }
     }
     leaving.await
-}
-
-pub(super) fn warn_of_unflushed(cluster: &Cluster) {
-    let unflushed = cluster.unflushed().unwrap_or_default();
-    if !unflushed.publications.is_empty() {
-        let members = listed(&unflushed.publications);
-        log_warn(format_args!("the last publications may be lost: not confirmed by {members}"));
-    }
-    if !unflushed.replicas.is_empty() {
-        let members = listed(&unflushed.replicas);
-        log_warn(format_args!(
-            "keys may be lost: this node had the last complete replica, and {members} had not caught up"
-        ));
-    }
-    if let Some(members) = unflushed.writes {
-        let members = if members.is_empty() { "any other member".into() } else { listed(&members) };
-        log_warn(format_args!(
-            "the last writes to the map may be lost: not confirmed by {members}"
-        ));
-    }
 }
 
 fn listed(members: &[Member]) -> String {

@@ -1,12 +1,11 @@
 //! Prints the final summary of `rumormill run`, after the node has stopped.
 
-use rumormill::cluster::{Cluster, Metrics, Unconfirmed};
+use rumormill::cluster::{Cluster, LeaveError, Metrics};
 use rumormill::driver::Counters;
 use rumormill::node::catalogue::QueryCounters;
 use serde_json::json;
 
 use super::event_log::EventLog;
-use super::leaving::warn_of_unflushed;
 use super::printer::{Form, Printer};
 use super::searches::SearchCounters;
 use crate::command::support::numbers::{count, counted};
@@ -18,7 +17,7 @@ pub(super) fn print(
     mut printer: Printer,
     log: &EventLog,
     searches: SearchCounters,
-    flushed: Result<(), Unconfirmed>,
+    flushed: &Result<(), LeaveError>,
 ) {
     let metrics = cluster.metrics();
     let asked = cluster.catalogue_metrics();
@@ -47,10 +46,10 @@ pub(super) fn print(
         // A message that was confirmed in a cluster of one may have come after these lines.
         let last = if metrics.confirmations.met == 0 { "the last " } else { "" };
         log_warn(format_args!("not sent: no other node has confirmed {last}{lines}"));
-    } else if let Err(unconfirmed) = flushed {
-        log_warn(unconfirmed);
     }
-    warn_of_unflushed(cluster);
+    if let Err(losses) = flushed {
+        log_warn(losses);
+    }
     if printer.form == Form::Text {
         sum_up(&metrics, asked);
     }

@@ -486,6 +486,10 @@ impl Server {
         self.stored.contains(&shard)
     }
 
+    pub(super) fn has_taker(&self) -> bool {
+        self.has_taker
+    }
+
     pub(super) fn runs_shards(&self) -> bool {
         !self.mailboxes.is_empty()
     }
