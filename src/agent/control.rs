@@ -359,8 +359,8 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Query(query) => return Ok(Reply::Replies(service.query(query).await?)),
         Request::Events(_) => return Ok(Reply::Events),
-        Request::List(Prefix { prefix, refuse_stale }) => {
-            return Ok(Reply::List(prefix, service.check_map(refuse_stale).await?));
+        Request::List(Prefix { prefix, refuse_stale, allow_stale }) => {
+            return Ok(Reply::List(prefix, service.check_map(refuse_stale, allow_stale).await?));
         }
         Request::Watch(request) => {
             return Ok(Reply::Watch(service.watch(request, Framing::LINES).await?.into()));

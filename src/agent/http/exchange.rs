@@ -71,7 +71,9 @@ impl From<BadUrl> for Failure {
 
 impl From<StaleRead> for Failure {
     fn from(error: StaleRead) -> Self {
-        Self::stale(error.to_string(), Some(error.0))
+        let reason = error.to_string().replace("--allow-stale", "the parameter allow_stale");
+        let (StaleRead::Refused(stale) | StaleRead::NoCopy(stale)) = error;
+        Self::stale(reason, Some(stale))
     }
 }
 

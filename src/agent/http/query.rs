@@ -123,6 +123,11 @@ impl Query {
         self.flag("refuse_stale")
     }
 
+    /// Takes the `allow_stale` flag, which lets a node answer although it may lack keys.
+    pub(super) fn allow_stale(&mut self) -> Result<bool, BadUrl> {
+        self.flag("allow_stale")
+    }
+
     /// Parses the remaining parameters as a delivery requirement, which says which members must
     /// confirm a message or write. Returns `None` if no parameters remain.
     pub(super) fn into_requirement(mut self) -> Result<Option<Confirmation>, BadUrl> {

@@ -113,12 +113,14 @@ impl Route {
             (Self::Messages, _) => [REQUIREMENT, &["doubt", "processed"]].concat(),
             (Self::Key, &Method::PUT) => [REQUIREMENT, WRITE, &["ephemeral", "ttl_ms"]].concat(),
             (Self::Key, &Method::DELETE) | (Self::Import, _) => [REQUIREMENT, WRITE].concat(),
-            (Self::Key, _) => vec!["refuse_stale"],
+            (Self::Key, _) => vec!["allow_stale", "refuse_stale"],
             (Self::List, &Method::DELETE) => {
-                [REQUIREMENT, WRITE, &["everything", "prefix"]].concat()
+                [REQUIREMENT, WRITE, &["allow_stale", "everything", "prefix"]].concat()
             }
-            (Self::List, _) => vec!["after", "limit", "prefix", "preview", "refuse_stale"],
-            (Self::Watch, _) => vec!["freshness", "prefix", "refuse_stale"],
+            (Self::List, _) => {
+                vec!["after", "allow_stale", "limit", "prefix", "preview", "refuse_stale"]
+            }
+            (Self::Watch, _) => vec!["allow_stale", "freshness", "prefix", "refuse_stale"],
             (Self::Export, _) => vec!["allow_stale", "prefix", "refuse_stale"],
             (Self::Publish, _) => [REQUIREMENT, &["skip_lagging"]].concat(),
             (Self::Subscribe, _) => vec!["drop_oldest"],

@@ -25,6 +25,9 @@ pub struct Get {
     /// Whether to fail instead of giving an answer that may be stale.
     #[serde(default)]
     pub refuse_stale: bool,
+    /// Whether to answer even from a replica that has never been synchronised.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub allow_stale: bool,
 }
 
 /// Lists the keys with a prefix.
@@ -34,6 +37,8 @@ pub struct Prefix {
     pub prefix: String,
     /// Whether to fail instead of giving an answer that may be stale.
     pub refuse_stale: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub allow_stale: bool,
 }
 
 /// Watches the keys with a prefix.
@@ -46,6 +51,8 @@ pub struct Watch {
     /// If set, the request fails if the map is stale. If the map becomes stale later, the watch
     /// ends with a `stale` event.
     pub refuse_stale: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub allow_stale: bool,
 }
 
 /// Sets the value of a key.
@@ -84,6 +91,8 @@ pub struct DeletePrefix {
     /// Whether to delete all keys. Without this flag an empty prefix is refused, because it may
     /// come from an unset shell variable.
     pub everything: bool,
+    #[serde(skip_serializing_if = "Not::not")]
+    pub allow_stale: bool,
     #[serde(skip_serializing_if = "Not::not")]
     pub local: bool,
     pub wanted: Option<Confirmation>,

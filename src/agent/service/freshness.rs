@@ -1,5 +1,8 @@
 //! Handles reads whose answer may be out of date, for example during a partition. Such an answer
 //! carries a staleness *mark*, or is refused if the client has set `refuse_stale`.
+//!
+//! A replica that has never been synchronised would invent its answers. It refuses reads, unless the client
+//! has set `allow_stale`.
 
 use std::time::Duration;
 
@@ -13,10 +16,17 @@ use crate::cluster::{NotReady, Stale};
 /// the map from a peer.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The error of a read with `refuse_stale`.
+/// Why a read is refused.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}; try again later or on another node")]
-pub(in crate::agent) struct StaleRead(pub(in crate::agent) Staleness);
+pub(in crate::agent) enum StaleRead {
+    #[error("{0}; try again later or on another node")]
+    Refused(Staleness),
+    #[error(
+        "the node has never had the whole map ({}); try again later or on another node, or add --allow-stale",
+        .0.reason
+    )]
+    NoCopy(Staleness),
+}
 
 impl Service {
     /// The mark for an answer that is derived from the member list. `None` if the list is up to
@@ -44,13 +54,26 @@ impl Service {
         }
     }
 
-    /// Returns the [mark](Self::map_mark), or refuses a stale read if the client has asked for that.
+    /// Returns the [mark](Self::map_mark), or refuses the read.
     pub(in crate::agent) async fn check_map(
         &self,
         refuse_stale: bool,
+        allow_stale: bool,
     ) -> Result<MapMark, StaleRead> {
         let mark = self.map_mark().await;
-        Ok(MapMark { stale: admit(mark.stale, refuse_stale)?, ..mark })
+        let stale = admit(mark.stale, refuse_stale)?;
+        if !allow_stale && !self.cluster.map().status().has_copy && !self.is_trial() {
+            return Err(StaleRead::NoCopy(stale.unwrap_or(Stale::MapUnsynchronized.into())));
+        }
+        Ok(MapMark { stale, ..mark })
+    }
+
+    /// Whether the node is a lone founder on loopback, which does not wait for members of an earlier run.
+    fn is_trial(&self) -> bool {
+        let cluster = &self.cluster;
+        cluster.address().ip().is_loopback()
+            && cluster.readiness().is_ok()
+            && cluster.links().is_empty()
     }
 
     /// Returns the mark to send at the end of a key listing. `start` is the mark from when the
@@ -71,17 +94,15 @@ impl Service {
     }
 
     /// Waits briefly for the first synchronisation, and returns whether the local copy of the map
-    /// is complete. A copy that has reached its capacity counts as incomplete. A node that is alone
-    /// in its cluster does not wait, since it has no peer to copy from.
+    /// is complete. A copy that has reached its capacity counts as incomplete. A founder on
+    /// loopback does not wait.
     async fn synchronize(&self) -> bool {
-        let cluster = &self.cluster;
         let map = self.cluster.map();
         let status = map.status();
         if status.synchronized || status.full {
             return !status.full;
         }
-        let is_alone = cluster.readiness().is_ok() && cluster.links().is_empty();
-        !is_alone && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))
+        !self.is_trial() && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))
     }
 }
 
@@ -90,7 +111,7 @@ pub(super) fn admit(
     refuse_stale: bool,
 ) -> Result<Option<Staleness>, StaleRead> {
     match stale {
-        Some(stale) if refuse_stale => Err(StaleRead(stale)),
+        Some(stale) if refuse_stale => Err(StaleRead::Refused(stale)),
         stale => Ok(stale),
     }
 }

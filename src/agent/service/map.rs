@@ -50,6 +50,8 @@ pub(in crate::agent) enum WriteFailure {
     Invalid(String),
     #[error("nothing was imported: {0}")]
     Import(#[from] ImportError),
+    #[error("nothing was deleted: {0}")]
+    Unlisted(#[from] StaleRead),
     /// The error, and its explanation.
     #[error("{1}")]
     Refused(WriteError, String),
@@ -57,7 +59,7 @@ pub(in crate::agent) enum WriteFailure {
 
 impl Service {
     pub(in crate::agent) async fn get(&self, request: &Get) -> Result<Lookup, StaleRead> {
-        let mark = self.check_map(request.refuse_stale).await?;
+        let mark = self.check_map(request.refuse_stale, request.allow_stale).await?;
         Ok(Lookup { item: self.cluster.map().item(&request.key).map(Into::into), mark })
     }
 

@@ -66,7 +66,7 @@ impl Service {
         request: Watch,
         framing: Framing,
     ) -> Result<Changes, StaleRead> {
-        let mark = self.check_map(request.refuse_stale).await?;
+        let mark = self.check_map(request.refuse_stale, request.allow_stale).await?;
         let feed = self.feeds.get(&self.cluster, &request.prefix);
         feed.catch_up().await;
         let cursor = lock(&feed.journal).open();

@@ -10,6 +10,7 @@ mod write;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use rumormill::agent::protocol::map::Prefix;
 
 use super::common::freshness::FreshnessFlag;
 use super::common::local::Target;
@@ -23,7 +24,7 @@ use write::Put;
 
 /// Read and write the replicated map through a local node
 ///
-/// Reads are local. They wait up to two seconds for the node's first synchronisation, unless it is alone. They warn
+/// Reads are local. They wait up to two seconds for the node's first synchronisation, and fail without it. They warn
 /// if the answer may be stale.
 /// A write returns once another member has it, or the node's disk. A flag such as --share or --stored waits for more,
 /// and --local for less.
@@ -48,7 +49,7 @@ enum Action {
         /// The key
         key: String,
         #[command(flatten)]
-        freshness: FreshnessFlag,
+        stale: StaleFlags,
     },
     /// Set the value of a key
     Put(Put),
@@ -81,7 +82,26 @@ struct Selection {
     /// Include only the keys with this prefix
     prefix: Option<String>,
     #[command(flatten)]
+    stale: StaleFlags,
+}
+
+#[derive(Args, Clone, Copy)]
+struct StaleFlags {
+    #[command(flatten)]
     freshness: FreshnessFlag,
+    /// Answer with what the node has, and a warning, even if it may lack keys
+    #[arg(long, conflicts_with = "refuse_stale")]
+    allow_stale: bool,
+}
+
+impl Selection {
+    fn to_list(&self) -> Prefix {
+        Prefix {
+            prefix: self.prefix.clone().unwrap_or_default(),
+            refuse_stale: self.stale.freshness.refuse_stale,
+            allow_stale: self.stale.allow_stale,
+        }
+    }
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -93,7 +113,7 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         exit_on_signal(output)?;
     }
     match action {
-        Action::Get { key, freshness } => get::run(target, key, *freshness, output).await,
+        Action::Get { key, stale } => get::run(target, key, *stale, output).await,
         Action::Put(put) => write::put(target, put, output).await,
         Action::Delete(delete) => delete::run(target, delete, output).await,
         Action::List(keys) => stream::list(target, keys, *json).await,

@@ -21,8 +21,9 @@ const PREVIEWED: usize = 256;
 impl Exchange {
     pub(in crate::agent::http) async fn get(mut self, key: &str) -> Result<Response, Failure> {
         let refuse_stale = self.query.refuse_stale()?;
+        let allow_stale = self.query.allow_stale()?;
         Write::delete(key).validate()?;
-        let lookup = self.service.get(&Get { key: key.into(), refuse_stale }).await?;
+        let lookup = self.service.get(&Get { key: key.into(), refuse_stale, allow_stale }).await?;
         let response = match lookup.item {
             Some(item) => content("application/octet-stream", item.entry.value().to_vec()),
             None => {
@@ -37,12 +38,13 @@ impl Exchange {
     pub(in crate::agent::http) async fn list(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
+        let allow_stale = query.allow_stale()?;
         let limit = query.take("limit")?;
         let after = query.take::<String>("after")?.unwrap_or_default();
         let is_preview = query.flag("preview")?;
         let prefix = query.prefix()?;
         let encode = if is_preview { preview } else { |item| line(&Item::from(item)) };
-        let mark = service.check_map(refuse_stale).await?;
+        let mark = service.check_map(refuse_stale, allow_stale).await?;
         let start = format!("{{\"synchronized\":{},\"items\":[\n", mark.synchronized);
         let items = service.cluster.map().list_after(&prefix, &after);
         let node = service.clone();
@@ -59,13 +61,13 @@ impl Exchange {
     pub(in crate::agent::http) async fn export(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
-        let allows_stale = query.flag("allow_stale")?;
+        let allow_stale = query.allow_stale()?;
         let prefix = query.prefix()?;
-        if allows_stale && refuse_stale {
+        if allow_stale && refuse_stale {
             return Err(Failure::invalid("give either allow_stale or refuse_stale"));
         }
-        let mark = service.check_map(refuse_stale).await?;
-        if !mark.synchronized && !allows_stale {
+        let mark = service.check_map(refuse_stale, true).await?;
+        if !mark.synchronized && !allow_stale {
             let risk = service.export_risk(&mark);
             let reason = format!(
                 "{risk}; try again later or on another node, or add the parameter allow_stale"
@@ -84,7 +86,8 @@ impl Exchange {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
         let freshness = query.flag("freshness")?;
-        let request = Watch { prefix: query.prefix()?, freshness, refuse_stale };
+        let allow_stale = query.allow_stale()?;
+        let request = Watch { prefix: query.prefix()?, freshness, refuse_stale, allow_stale };
         let changes = service.watch(request, Framing::EVENTS).await?;
         let mark = changes.mark.clone();
         Ok(with_mark(stream(EVENTS, changes, service), &mark))

@@ -52,8 +52,15 @@ impl Exchange {
         let Self { mut query, service } = self;
         let prefix = query.prefix()?;
         let everything = query.flag("everything")?;
+        let allow_stale = query.allow_stale()?;
         let local = query.flag("local")?;
-        let request = DeletePrefix { prefix, everything, local, wanted: query.into_requirement()? };
+        let request = DeletePrefix {
+            prefix,
+            everything,
+            allow_stale,
+            local,
+            wanted: query.into_requirement()?,
+        };
         Ok(outcome(service.delete_prefix(&request).await?, Vec::new()))
     }
 

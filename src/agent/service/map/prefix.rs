@@ -17,7 +17,7 @@ impl Service {
     ) -> Result<Written, WriteFailure> {
         request.check().map_err(WriteFailure::Invalid)?;
         let wait = Wait::new(request.local, request.wanted.as_ref())?;
-        let mark = Some(self.map_mark().await);
+        let mark = Some(self.check_map(false, request.allow_stale).await?);
         let mut keys = self.keys(&request.prefix).await;
         let writes = keys.len();
         // If no key has the prefix, an earlier request may have deleted the keys, but failed to

@@ -37,12 +37,15 @@ pub(super) struct Delete {
     /// Delete all keys of the map
     #[arg(long, conflicts_with_all = ["key", "prefix"])]
     everything: bool,
+    /// With --prefix or --everything, delete the keys that the node has, even if it has never had the whole map
+    #[arg(long)]
+    allow_stale: bool,
     #[command(flatten)]
     confirming: ConfirmationFlags,
 }
 
 pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Result<Outcome> {
-    let &Delete { ref key, prefix, everything, ref confirming } = delete;
+    let &Delete { ref key, prefix, everything, allow_stale, ref confirming } = delete;
     let key = key.clone().unwrap_or_default();
     let local = confirming.local;
     let wanted = confirming.wanted()?;
@@ -61,7 +64,8 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
         everything || !key.is_empty(),
         "the prefix is empty, so nothing was deleted; to delete all keys, use --everything"
     );
-    let request = Request::DeletePrefix(DeletePrefix { prefix: key, everything, local, wanted });
+    let request =
+        Request::DeletePrefix(DeletePrefix { prefix: key, everything, allow_stale, local, wanted });
     let written = send(target, &request).await?;
     if let Some(mark) = &written.mark {
         FreshnessFlag::default().check_map(mark)?;
@@ -74,12 +78,17 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
 async fn hint(target: &Target, key: &str) -> Result<Option<String>> {
     let mut node = target.connect().await?;
     let prefix = key.trim_end_matches('*');
-    let lookup =
-        node.ask::<Value>(&Request::Get(Get { key: key.into(), refuse_stale: false })).await?;
+    let lookup = node
+        .ask::<Value>(&Request::Get(Get {
+            key: key.into(),
+            refuse_stale: false,
+            allow_stale: false,
+        }))
+        .await?;
     if !matches!(lookup, Answer::Value(Lookup { item: None, .. })) {
         return Ok(None);
     }
-    node.write(&Request::List(Prefix { prefix: prefix.into(), refuse_stale: false })).await?;
+    node.write(&Request::List(Prefix { prefix: prefix.into(), ..Prefix::default() })).await?;
     let remaining = match prefix {
         "" => "all keys remain; to delete them, use --everything".into(),
         _ => format!(

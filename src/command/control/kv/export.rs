@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Error, Result, anyhow, ensure};
 use clap::Args;
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::map::{Change, Prefix};
+use rumormill::agent::protocol::map::Change;
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::cluster::map::{StoreError, read_data_dir};
 use serde::Deserialize;
@@ -26,9 +26,6 @@ pub(super) struct Export {
     /// Read this data directory, or this copy of its map.redb, without a node and without changing it
     #[arg(long, value_name = "PATH", conflicts_with = "refuse_stale")]
     data_dir: Option<PathBuf>,
-    /// Export what the node has, with a warning, even if it may lack keys
-    #[arg(long, conflicts_with = "refuse_stale")]
-    allow_stale: bool,
 }
 
 /// The part of a node's status that an export needs.
@@ -46,7 +43,7 @@ pub(super) async fn run(target: &Target, export: &Export) -> Result<Outcome> {
     let prefix = export.keys.prefix.as_deref().unwrap_or_default();
     let printed = lines::print(async |lines| match &export.data_dir {
         Some(path) => export.print_stored(path, prefix, lines),
-        None => export.print_replica(target.connect().await?, prefix, lines).await,
+        None => export.print_replica(target.connect().await?, lines).await,
     });
     printed.await.map(|()| Outcome::Success)
 }
@@ -61,12 +58,7 @@ impl Export {
         Ok(items.try_for_each(|item| lines.add(&item.into()))?)
     }
 
-    async fn print_replica(
-        &self,
-        mut node: Connection,
-        prefix: &str,
-        lines: &mut Lines,
-    ) -> Result<()> {
+    async fn print_replica(&self, mut node: Connection, lines: &mut Lines) -> Result<()> {
         let Answer::Status(Status { cut_off }) = node.ask(&Request::Status(Nothing {})).await?
         else {
             return Err(unexpected());
@@ -74,12 +66,7 @@ impl Export {
         if let Some(cause) = &cut_off {
             self.tolerate(&format!("the node is cut off ({cause})"))?;
         }
-        let freshness = self.keys.freshness;
-        node.write(&Request::List(Prefix {
-            prefix: prefix.into(),
-            refuse_stale: freshness.refuse_stale,
-        }))
-        .await?;
+        node.write(&Request::List(self.keys.to_list())).await?;
         let mark = loop {
             match stream::next(&mut node).await? {
                 Change::Put(item) => lines.add(&item)?,
@@ -89,7 +76,7 @@ impl Export {
         };
         match cut_off {
             Some(_reported) => Ok(()),
-            None if mark.synchronized => freshness.check_map(&mark),
+            None if mark.synchronized => self.keys.stale.freshness.check_map(&mark),
             None => self.tolerate(mark.reason()),
         }
     }
@@ -102,7 +89,7 @@ impl Export {
             Some(_) => "use the directory of another node",
             None => "try again later or on another node",
         };
-        ensure!(self.allow_stale, "{risk}; {advice}, or add --allow-stale");
+        ensure!(self.keys.stale.allow_stale, "{risk}; {advice}, or add --allow-stale");
         log_warn(risk);
         Ok(())
     }

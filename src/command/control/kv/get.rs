@@ -7,8 +7,8 @@ use rumormill::agent::protocol::request::Request;
 use rumormill::cluster::map::Write;
 use serde_json::Value;
 
+use super::StaleFlags;
 use crate::command::Outcome;
-use crate::command::control::common::freshness::FreshnessFlag;
 use crate::command::control::common::local::{Target, unexpected};
 use crate::command::control::common::payload;
 use crate::command::support::output::{Output, log_info, printable};
@@ -16,12 +16,13 @@ use crate::command::support::output::{Output, log_info, printable};
 pub(super) async fn run(
     target: &Target,
     key: &str,
-    freshness: FreshnessFlag,
+    StaleFlags { freshness, allow_stale }: StaleFlags,
     output: Output,
 ) -> Result<Outcome> {
     // Check that the key is valid. Nothing is deleted.
     Write::delete(key).validate()?;
-    let request = Request::Get(Get { key: key.into(), refuse_stale: freshness.refuse_stale });
+    let request =
+        Request::Get(Get { key: key.into(), refuse_stale: freshness.refuse_stale, allow_stale });
     let Answer::Value(lookup) = target.connect().await?.ask::<Value>(&request).await? else {
         return Err(unexpected());
     };

@@ -164,7 +164,7 @@ async fn plan(target: &Target, entries: &mut [Entry]) -> Result<()> {
 
 /// The size of each entry of the map.
 async fn sizes(node: &mut Connection) -> Result<HashMap<String, u64>> {
-    node.write(&Request::List(Prefix::default())).await?;
+    node.write(&Request::List(Prefix { allow_stale: true, ..Prefix::default() })).await?;
     let mut sizes = HashMap::new();
     while let Change::Put(item) = stream::next(node).await? {
         sizes.insert(item.entry.key().into(), item.entry.size());

@@ -40,12 +40,11 @@ struct Printer {
 
 pub(super) async fn list(target: &Target, keys: &Selection, json: bool) -> Result<Outcome> {
     let mut node = target.connect().await?;
-    let prefix = keys.prefix.clone().unwrap_or_default();
-    node.write(&Request::List(Prefix { prefix, refuse_stale: keys.freshness.refuse_stale }))
-        .await?;
+    node.write(&Request::List(keys.to_list())).await?;
     let first = next(&mut node).await?;
     let form = if json { Form::Document } else { Form::List };
-    let printer = Printer { form, freshness: keys.freshness, prints_marks: false, cause: None };
+    let printer =
+        Printer { form, freshness: keys.stale.freshness, prints_marks: false, cause: None };
     while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Success)
 }
 
@@ -56,13 +55,13 @@ pub(super) async fn watch(
     json: bool,
 ) -> Result<Outcome> {
     let mut node = target.connect().await?;
-    let prefix = keys.prefix.clone().unwrap_or_default();
-    let refuse_stale = keys.freshness.refuse_stale;
+    let Prefix { prefix, refuse_stale, allow_stale } = keys.to_list();
     // The events about freshness drive the warnings, even if they are not printed.
-    node.write(&Request::Watch(Watch { prefix, freshness: true, refuse_stale })).await?;
+    node.write(&Request::Watch(Watch { prefix, freshness: true, refuse_stale, allow_stale }))
+        .await?;
     let first = next(&mut node).await?;
     let form = if json { Form::Events } else { Form::Changes };
-    let printer = Printer { form, freshness: keys.freshness, prints_marks, cause: None };
+    let printer = Printer { form, freshness: keys.stale.freshness, prints_marks, cause: None };
     while_read(printer.run(&mut node, first)).await.map(|()| Outcome::Success)
 }
 

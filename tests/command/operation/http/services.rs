@@ -189,7 +189,7 @@ fn bad_requests_get_their_cause_and_send_nothing() {
         ("GET /members?state=dead", 400, "`state`; use one of alive, suspected, failed, left"),
         ("GET /stats/a?within=1s", 400, "takes all, by, member, refuse_stale, tag, within_ms"),
         ("POST /publish/a?within=1s", 400, "within_ms"),
-        ("GET /kv/a?all", 400, "takes refuse_stale"),
+        ("GET /kv/a?all", 400, "takes allow_stale, refuse_stale"),
         ("GET /stats/a?by=a&by=b", 400, "`by` is repeated"),
         ("GET /stats/a?all=1", 400, "use true or false"),
         ("POST /publish", 404, "use POST /publish/TOPIC"),

@@ -76,6 +76,10 @@ pub struct MapStatus {
     /// Whether the first synchronisation is complete: the replica has caught up with the state that
     /// the cluster had when this node joined.
     pub synchronized: bool,
+    /// Whether the replica is synchronised, or was loaded from a store that was. Otherwise a missing key
+    /// says nothing about the cluster's map.
+    #[serde(skip)]
+    pub has_copy: bool,
     /// Whether a rolling restart must wait for this node. This is true during the first
     /// synchronisation, and while a restarted node waits for its former cluster to contact it.
     ///

@@ -127,6 +127,11 @@ impl Storage {
         self.stored.seen.prefix(writer)
     }
 
+    /// Whether the stored replica has been synchronised, in this run or an earlier one.
+    pub(super) fn is_complete(&self) -> bool {
+        self.stored.is_complete
+    }
+
     pub(super) fn unstored(&self, replica: &Replica) -> usize {
         let all = [&self.changed].into_iter().chain(self.committing.as_ref().map(|(keys, _)| keys));
         all.map(|keys| keys.as_ref().map_or(replica.values(), BTreeSet::len)).sum()

@@ -179,3 +179,50 @@ async fn a_node_that_is_cut_off_reports_no_write_as_done_unless_it_is_local() ->
     assert_eq!(server.call("PUT /kv/k?ephemeral", "v").await?.0, 200);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_has_never_joined_invents_no_answer_and_writes_nothing() -> Result<()> {
+    let stray = Cluster::builder().network(&MemoryNetwork::new(1)).seed("127.0.0.1:9");
+    let stray = stray.start().await?;
+    let server = Server::new(&stray, true)?;
+    for (request, status) in [
+        ("GET /kv/k?", 404),
+        ("GET /kv?", 200),
+        ("HEAD /watch?", 200),
+        ("DELETE /kv?prefix=k&local&", 200),
+    ] {
+        assert_eq!(server.call(request, "").await?.0, 503, "{request}");
+        assert_eq!(server.call(&format!("{request}allow_stale"), "").await?.0, status, "{request}");
+    }
+    for request in ["PUT /kv/k", "DELETE /kv/k", "POST /import"] {
+        let (status, reason) = server.call(request, "a=1\nb=2").await?;
+        assert!(status == 503 && reason.contains("has not joined"), "{request}: {reason}");
+    }
+    assert_eq!(stray.map().status().writes, 0);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_founder_answers_at_once_only_on_loopback() -> Result<()> {
+    for (address, status) in [("127.0.0.1:7101", 404), ("10.0.0.1:7101", 503)] {
+        let founder = Cluster::builder().network(&MemoryNetwork::new(1)).bind(address);
+        let founder = founder.start().await?;
+        let server = Server::new(&founder, true)?;
+        assert_eq!(server.call("GET /kv/k", "").await?.0, status);
+        founder.ready().await?;
+        assert_eq!(server.call("GET /kv/k", "").await?.0, 404);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_replica_answers_before_its_node_has_joined_again() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let node = Cluster::builder().network(&MemoryNetwork::new(1)).data_dir(directory.path());
+    let first = node.clone().expected_size(1).join().await?;
+    first.map().put("k", "v").await?;
+    first.leave().await?;
+    let second = node.seed("127.0.0.1:9").start().await?;
+    assert_eq!(Server::new(&second, true)?.call("GET /kv/k", "").await?, (200, "v".into()));
+    Ok(())
+}
