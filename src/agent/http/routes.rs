@@ -121,7 +121,7 @@ impl Route {
                 vec!["after", "allow_stale", "limit", "prefix", "preview", "refuse_stale"]
             }
             (Self::Watch, _) => vec!["allow_stale", "freshness", "prefix", "refuse_stale"],
-            (Self::Export, _) => vec!["allow_stale", "prefix", "refuse_stale"],
+            (Self::Export, _) => vec!["allow_empty", "allow_stale", "prefix", "refuse_stale"],
             (Self::Publish, _) => [REQUIREMENT, &["skip_lagging"]].concat(),
             (Self::Subscribe, _) => vec!["drop_oldest"],
             (Self::Query, _) => SELECTION.into(),

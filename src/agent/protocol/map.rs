@@ -17,6 +17,10 @@ use super::freshness::{MapMark, Staleness};
 use crate::cluster::map;
 pub use entry::Entry;
 
+/// Why an export of the whole map fails if it has no entry. It would replace a good backup.
+pub const EMPTY_EXPORT: &str =
+    "the map is empty, perhaps because all nodes have restarted without a data directory";
+
 /// Reads a key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -255,3 +255,14 @@ fn the_control_socket_serves_the_map() {
     assert_eq!(lines[4]["value"]["item"]["base64"], "/w==");
     assert!(lines[5]["error"].as_str().is_some_and(|it| it.contains("are for messages")));
 }
+
+#[test]
+fn an_export_of_an_empty_map_fails_unless_that_is_allowed() {
+    let nodes = Nodes::of("kv-empty-export");
+    let node = nodes.replica(&[]);
+    node.ok("put service up --ephemeral");
+    let refused = node.kv("export");
+    assert!(refused.code == Some(2) && refused.err.contains("--allow-empty"), "{refused:?}");
+    assert_eq!(node.ok("export --allow-empty"), "");
+    assert_eq!(node.ok("export flags/"), "");
+}

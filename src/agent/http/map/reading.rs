@@ -10,7 +10,7 @@ use crate::agent::http::exchange::{Exchange, Failure};
 use crate::agent::http::response::{EVENTS, JSON, Response, content, marked, stream, text};
 use crate::agent::protocol::freshness::{MapMark, Staleness};
 use crate::agent::protocol::line;
-use crate::agent::protocol::map::{Get, Item, Watch};
+use crate::agent::protocol::map::{EMPTY_EXPORT, Get, Item, Watch};
 use crate::agent::protocol::text::{beginning, printable};
 use crate::agent::service::stream::{Framing, List};
 use crate::cluster::map::{self, Write};
@@ -62,6 +62,7 @@ impl Exchange {
         let Self { mut query, service } = self;
         let refuse_stale = query.refuse_stale()?;
         let allow_stale = query.allow_stale()?;
+        let allow_empty = query.flag("allow_empty")?;
         let prefix = query.prefix()?;
         if allow_stale && refuse_stale {
             return Err(Failure::invalid("give either allow_stale or refuse_stale"));
@@ -75,6 +76,10 @@ impl Exchange {
             return Err(Failure::stale(reason, mark.stale));
         }
         let export = service.export(&prefix).await;
+        if export.length == 0 && prefix.is_empty() && !allow_empty {
+            let reason = format!("{EMPTY_EXPORT}; if that is right, add the parameter allow_empty");
+            return Err(Failure::new(StatusCode::CONFLICT, reason));
+        }
         let length = export.length.into();
         let mut response = stream("application/jsonl", export.into_source(), service);
         response.headers_mut().insert(CONTENT_LENGTH, length);

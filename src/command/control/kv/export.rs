@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Error, Result, anyhow, ensure};
 use clap::Args;
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::map::Change;
+use rumormill::agent::protocol::map::{Change, EMPTY_EXPORT};
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::cluster::map::{StoreError, read_data_dir};
 use serde::Deserialize;
@@ -26,6 +26,9 @@ pub(super) struct Export {
     /// Read this data directory, or this copy of its map.redb, without a node and without changing it
     #[arg(long, value_name = "PATH", conflicts_with = "refuse_stale")]
     data_dir: Option<PathBuf>,
+    /// Succeed even if the whole map has no key to export
+    #[arg(long)]
+    allow_empty: bool,
 }
 
 /// The part of a node's status that an export needs.
@@ -41,9 +44,16 @@ pub(super) async fn run(target: &Target, export: &Export) -> Result<Outcome> {
         "give either --node or --data-dir"
     );
     let prefix = export.keys.prefix.as_deref().unwrap_or_default();
-    let printed = lines::print(async |lines| match &export.data_dir {
-        Some(path) => export.print_stored(path, prefix, lines),
-        None => export.print_replica(target.connect().await?, lines).await,
+    let printed = lines::print(async |lines| {
+        match &export.data_dir {
+            Some(path) => export.print_stored(path, prefix, lines)?,
+            None => export.print_replica(target.connect().await?, lines).await?,
+        }
+        ensure!(
+            lines.has_entry() || !prefix.is_empty() || export.allow_empty,
+            "{EMPTY_EXPORT}; if that is right, add --allow-empty"
+        );
+        Ok(())
     });
     printed.await.map(|()| Outcome::Success)
 }

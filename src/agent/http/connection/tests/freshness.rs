@@ -226,3 +226,13 @@ async fn a_stored_replica_answers_before_its_node_has_joined_again() -> Result<(
     assert_eq!(Server::new(&second, true)?.call("GET /kv/k", "").await?, (200, "v".into()));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_export_of_an_empty_map_fails_unless_that_is_allowed() -> Result<()> {
+    let [a, _b] = pair(&MemoryNetwork::new(1)).await?;
+    let server = Server::new(&a, true)?;
+    for (parameter, status) in [("", 409), ("allow_empty", 200), ("prefix=a", 200)] {
+        assert_eq!(server.call(&format!("GET /export?{parameter}"), "").await?.0, status);
+    }
+    Ok(())
+}

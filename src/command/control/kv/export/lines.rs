@@ -25,6 +25,7 @@ pub(super) struct Lines {
     /// Unbuffered standard output. Line buffering would make every write end with a complete entry.
     file: File,
     held_back: String,
+    has_entry: bool,
 }
 
 /// Writing to standard output has failed.
@@ -43,7 +44,7 @@ pub(super) async fn print(export: impl AsyncFnOnce(&mut Lines) -> Result<()>) ->
         exit_interrupted()
     })?;
     let file = io::stdout().as_fd().try_clone_to_owned()?.into();
-    let mut lines = Lines { file, held_back: String::new() };
+    let mut lines = Lines { file, held_back: String::new(), has_entry: false };
     match export(&mut lines).await.map_err(anyhow::Error::downcast) {
         Ok(()) => lines.finish("").or_else(unless_closed),
         Err(Ok(Unwritable(error))) => unless_closed(error),
@@ -59,8 +60,13 @@ impl Lines {
     pub(super) fn add(&mut self, item: &Item) -> Result<(), Unwritable> {
         if item.owner.is_none() {
             self.push(&escape(line(&item.entry)))?;
+            self.has_entry = true;
         }
         Ok(())
+    }
+
+    pub(super) fn has_entry(&self) -> bool {
+        self.has_entry
     }
 
     fn push(&mut self, text: &str) -> io::Result<()> {
