@@ -353,6 +353,14 @@ REGRESSIONS = {
         "a_delayed_first_subscription_learns_of_its_gap",
         Bug("protocols/topics/publishing.rs", "version == 1", "false"),
     ),
+    "a-marked-replica-ignores-a-start": (
+        "a_restarted_node_finds_a_source",
+        Bug(
+            "protocols/map.rs",
+            "self.is_synchronized() && self.mark().is_some()",
+            "false",
+        ),
+    ),
     "owners-wait-for-a-notice": (
         "owners_follow_a_change",
         Bug(

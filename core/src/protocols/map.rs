@@ -347,10 +347,12 @@ impl<P: Peer> Map<P> {
         self.purge_tombstones(context);
         let is_starting = !theirs.is_reply && !theirs.is_synchronized;
         if self.is_busy() {
-            // Reply even while busy, or the starting node would conclude that no neighbour is
-            // synchronised.
+            // Reply even while busy, or the starting node would conclude that no neighbour has the map.
+            // A marked replica cannot say that it is synchronised, so it makes that node pull.
             if is_starting && self.is_complete() {
                 context.send(Message::Digest(self.digest(true)), &[from]);
+            } else if is_starting && self.is_synchronized() && self.mark().is_some() {
+                context.send(Message::Digest(self.summons()), &[from]);
             }
             return;
         }

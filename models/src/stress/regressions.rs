@@ -231,3 +231,9 @@ fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
     let scenario = Scenario { seed: 3098, ..scenario(7, outages.into_iter().flat_map(steps)) };
     assert!(count(&scenario, "maps checked on turning fresh after an outage") > 0);
 }
+
+/// The survivor's replica is marked after the crash, and its pass with the restarted node keeps it busy.
+#[test]
+fn a_restarted_node_finds_a_source_that_is_catching_up_itself() {
+    assert!(count(&Scenario::draw(810_377), "first synchronisations judged") > 0);
+}

@@ -34,7 +34,8 @@ const CHANGES: &str = "a trace of an earlier release differs where the node has 
     its credit on slow links, and names recent streams in every digest. Unlike 0.1.0, in an overlay it sends a search \
     to a seed that has not answered only if the other neighbours are too few. Unlike 0.1.1, it counts how often the \
     walk of a search returns. Unlike 0.1.2, it asks a member that a copied list reports as suspected or failed. \
-    Unlike 0.1.6, it relays a probe to a member that it has declared failed";
+    Unlike 0.1.6, it relays a probe to a member that it has declared failed. Unlike 0.1.7, a replica of the map \
+    asks a starting node to pull while it is catching up itself";
 
 #[derive(Serialize)]
 struct Report {
@@ -113,7 +114,8 @@ fn replay_file(file: &Path) -> Result<Report> {
     let difference = difference.or_else(|| sections.iter().find_map(sections::Report::difference));
     let is_cut = replayed.is_ok() && sections.iter().any(sections::Report::is_cut);
     let summary = summary(file, &title, &replayed) + if is_cut { sections::CUT } else { "" };
-    if title.machine == MACHINE && matches!(replayed, Err(ReplayError::Differs { .. })) {
+    let has_differing_section = sections.iter().any(|it| it.difference().is_some());
+    if has_differing_section || matches!(replayed, Err(ReplayError::Differs { .. })) {
         log_info(CHANGES);
     }
     let Replayed { nodes, steps, draws, effects } = replayed.unwrap_or_default();
