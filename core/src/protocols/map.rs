@@ -469,7 +469,8 @@ impl<P: Peer> Protocol<P> for Map<P> {
             Request::Abandon => self.pass = None,
             Request::Progress => self.prolong_pass(),
             Request::Window(queries) => self.set_window(queries),
-            Request::Switch(peer) => self.switch_source(context, peer),
+            Request::Switch(peer) => self.switch_source(context, peer, false),
+            Request::SwitchToComplete(peer) => self.switch_source(context, peer, true),
             Request::Overflow => self.on_overflow(),
             Request::Route(route) => self.relaying.route = route,
         }

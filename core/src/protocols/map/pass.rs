@@ -326,13 +326,18 @@ impl<P: Peer> Map<P> {
     }
 
     /// Replaces any pass in progress by a new one. The staged dots are dropped, since `peer` may lack
-    /// their entries. No digest has said that `peer` is synchronised, so the pass does not assume so.
-    pub(super) fn switch_source(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+    /// their entries.
+    pub(super) fn switch_source(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        peer: P,
+        is_peer_synchronized: bool,
+    ) {
         if let Some(former) = self.pass.take() {
             context.notify(Notice::Compared { with: former.peer, result: Comparison::Incomplete });
         }
         if !self.is_busy() {
-            self.pull(context, peer, false);
+            self.pull(context, peer, is_peer_synchronized);
         }
     }
 

@@ -167,6 +167,8 @@ pub enum Request<P: Peer> {
     /// [`Notice::Withheld`], and passes it to the other members.
     #[doc(hidden)]
     WriteFor(Write, Vec<P>),
+    /// As [`Switch`](Self::Switch), to a peer whose digest has just said that its replica is complete.
+    SwitchToComplete(P),
 }
 
 /// What the map reports to the application.

@@ -21,8 +21,10 @@ impl MapService {
             return;
         }
         if self.replaces_source(cx, from, digest) {
-            self.slice = self.slice.doubled();
-            return self.request(cx, Request::Switch(from));
+            let is_catching_up = self.is_catching_up();
+            self.slice = self.slice.next(is_catching_up);
+            let switch = if is_catching_up { Request::SwitchToComplete } else { Request::Switch };
+            return self.request(cx, switch(from));
         }
         if self.machine().source().is_none() {
             self.slice = Slice::default();
@@ -43,7 +45,8 @@ impl MapService {
         }
         if self.should_yield(cx, source) {
             self.slice.on_asked(cx.now);
-            for member in self.sources.next_substitutes(cx.view, self.currency.machine(), source) {
+            let currency = self.currency.machine();
+            for member in self.sources.next_substitutes(cx.view, currency, source, &self.slice) {
                 self.request(cx, Request::Insist(member));
             }
         }

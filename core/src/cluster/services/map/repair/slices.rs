@@ -4,7 +4,8 @@
 //!
 //! ```text
 //! a pass has SLICE periods, or twice as many as the pass that it has replaced
-//! after a start or an outage, BRISK bytes for each period of the slice renew it
+//! after a start or an outage, BRISK bytes for each period of the slice renew it,
+//!   and the third source has LONG_SLICE periods
 //! otherwise an answer renews it if the replica is marked    ▷ A fresh replica must look elsewhere, too
 //! every period, once the slice is over
 //!   ask the next members for their digests
@@ -24,6 +25,10 @@ use crate::cluster::context::Cx;
 
 /// The number of the map's periods in a slice. The first period may be almost over when the pass begins.
 const SLICE: u32 = 2;
+
+/// The slice after two slow sources, which suggest that the node's own link is slow. Each switch then
+/// fetches a whole answer twice.
+const LONG_SLICE: u32 = 120;
 
 /// The bytes in each period at which a source is worth keeping, since another one may well be slower.
 const BRISK: u64 = 2 << 20;
@@ -55,12 +60,19 @@ impl Default for Slice {
 
 impl Slice {
     /// The slice of a pass that replaces this one.
-    pub(super) fn doubled(&self) -> Self {
-        Self { length: self.length.saturating_mul(2), ..Self::default() }
+    pub(super) fn next(&self, is_catching_up: bool) -> Self {
+        let has_slow_link = is_catching_up && self.length > SLICE;
+        let least = if has_slow_link { LONG_SLICE } else { 0 };
+        Self { length: self.length.saturating_mul(2).max(least), ..Self::default() }
     }
 
     pub(super) fn is_over(&self) -> bool {
         self.used >= self.length
+    }
+
+    /// Whether the source is so slow that the traffic between zones is the lesser cost.
+    pub(super) fn is_long_over(&self) -> bool {
+        self.used >= self.length + 2 * SLICE
     }
 
     pub(super) fn on_period(&mut self) {

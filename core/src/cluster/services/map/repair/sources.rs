@@ -6,6 +6,7 @@
 
 use alloc::vec::Vec;
 
+use super::slices::Slice;
 use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::protocols::currency::Currency;
@@ -43,17 +44,21 @@ impl Sources {
         !is_left_behind || is_near(view, member) || self.lagged >= turn(view)
     }
 
-    /// The next members that could replace `source`. The first copy stays in the node's zone if it can.
+    /// The next members that could replace `source`. The first copy stays in the node's zone, unless
+    /// `source` is the only member there, and its slice is long over.
     pub(super) fn next_substitutes(
         &mut self,
         view: &NodeView,
         currency: &Currency<SocketPeer>,
         source: SocketPeer,
+        slice: &Slice,
     ) -> Vec<SocketPeer> {
         let members =
             view.neighbors().filter(|id| *id != source && self.admits(view, currency, *id));
         let mut members = Vec::from_iter(members);
-        if !currency.is_synchronized() && members.iter().any(|id| is_near(view, *id)) {
+        let keeps_near_source = is_near(view, source) && !slice.is_long_over();
+        let has_near_substitute = members.iter().any(|id| is_near(view, *id));
+        if !currency.is_synchronized() && (keeps_near_source || has_near_substitute) {
             members.retain(|id| is_near(view, *id));
         }
         self.next(view, members, SUBSTITUTES)
