@@ -123,7 +123,11 @@ impl<N: Clone> Nodes<N> {
 
     async fn start_once(&self, index: usize) -> Result<(), Error> {
         let address = self.address(index);
-        let builder = self.builder(address).name(format!("node-{index}"));
+        let mut builder = self.builder(address).name(format!("node-{index}"));
+        if self.slots().len() == 1 {
+            // The node need not wait for members of an earlier run.
+            builder = builder.expected_size(1);
+        }
         let handle = (self.start)(builder, index).await?;
         if !self.network.is_running(address) {
             // Reject a node at another address: faults would miss it, and the test would pass
