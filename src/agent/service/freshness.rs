@@ -46,7 +46,7 @@ impl Service {
     /// The mark for a read of the map, after a brief wait for the first synchronisation.
     pub(super) async fn map_mark(&self) -> MapMark {
         let is_complete = self.synchronize().await;
-        let stale = self.cluster.map().freshness().err();
+        let stale = self.map_staleness();
         let is_lagging = stale == Some(Stale::MapLagging);
         MapMark {
             synchronized: is_complete && !is_lagging && !stale.is_some_and(is_cut_off),
@@ -89,8 +89,16 @@ impl Service {
     /// Returns why the node has lost contact with its cluster, and may be missing writes. Returns
     /// `None` while it has contact, and before the first synchronisation.
     pub(super) fn cut_off(&self) -> Option<Stale> {
+        let cause = self.map_staleness().filter(|cause| is_cut_off(*cause));
+        cause.filter(|_| self.cluster.map().status().synchronized)
+    }
+
+    /// Why the map may be stale. After a partition, the node joins again while its replica is outdated.
+    fn map_staleness(&self) -> Option<Stale> {
         let map = self.cluster.map();
-        map.freshness().err().filter(|cause| is_cut_off(*cause) && map.status().synchronized)
+        let cause = map.freshness().err()?;
+        let is_returning = cause == Stale::NotReady(NotReady::Joining) && map.status().outdated;
+        Some(if is_returning { Stale::MapOutdated } else { cause })
     }
 
     /// Waits briefly for the first synchronisation, and returns whether the local copy of the map
