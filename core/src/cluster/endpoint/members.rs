@@ -363,7 +363,7 @@ impl Endpoint {
     /// - The subscribers have its publications.
     /// - Other members have taken its shards.
     ///
-    /// It is no error to be the last member with its writes, or the last participant of a placement whose
+    /// It is no error to be the last member with its messages and writes, or the last participant of a placement whose
     /// shards have stopped in good order.
     ///
     /// # Errors

@@ -47,6 +47,13 @@ impl LifecycleView<'_> {
             && (self.expected_size() == Some(1) || !self.is_isolated(&self.view.members()))
     }
 
+    /// Whether the node is [rightly alone](Self::is_rightly_alone), and is no founder that waits for its
+    /// first member.
+    pub(crate) fn expects_nobody(self) -> bool {
+        self.is_rightly_alone()
+            && (self.machine.joining.is_done() || self.expected_size() == Some(1))
+    }
+
     /// Whether the members that seem to have failed may be running on the other side of a partition.
     pub(crate) fn may_be_cut_off(self) -> bool {
         let members = self.view.members();

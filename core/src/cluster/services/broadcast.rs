@@ -260,11 +260,23 @@ impl Broadcast {
         duplicates
     }
 
+    /// Whether a message that is not [flushed](Self::flushed) had, or could still have had, a recipient.
+    pub(crate) fn may_lose_messages(&self, lifecycle: LifecycleView<'_>) -> bool {
+        let is_confirmed_alone =
+            lifecycle.is_rightly_alone() && self.unconfirmed(lifecycle.view) == 0;
+        !is_confirmed_alone && !lifecycle.expects_nobody()
+    }
+
+    /// The number of messages that no other node has, unless this node has confirmed them as a cluster of one.
+    fn unconfirmed(&self, view: &NodeView) -> u64 {
+        let uncopied = self.next - flush::first_uncopied(view);
+        uncopied.saturating_sub(self.confirmed_alone.count(view))
+    }
+
     pub(crate) fn report(&self, view: &NodeView, metrics: &mut Metrics) {
         let streams = view.streams().streams();
         metrics.sent = self.next;
-        let uncopied = self.next - flush::first_uncopied(view);
-        metrics.unconfirmed = uncopied.saturating_sub(self.confirmed_alone.count(view));
+        metrics.unconfirmed = self.unconfirmed(view);
         metrics.stored_segments = streams.iter().map(|stream| stream.stored() as u64).sum();
         metrics.origins = streams.len() as u64;
         metrics.paused = self.backpressure.is_paused();

@@ -111,8 +111,8 @@ fn to_map(map: &mut MapService, cx: &mut Cx<'_>, from: SocketPeer, frame: Frame)
 #[test]
 fn a_stored_write_is_confirmed_only_after_the_commits() {
     let (mut pair, write) = (maps(true), Write::put("a", "1").stored());
-    pair.at(1, |it, cx| it.write_confirmed(cx, &write, &Requirement::default()))
-        .expect("it is valid");
+    let requirement = Requirement { trust_member_list: true, ..Requirement::default() };
+    pair.at(1, |it, cx| it.write_confirmed(cx, &write, &requirement)).expect("it is valid");
     for node in 1..=2 {
         pair.run(to_map);
         assert_eq!(pair.events(1), []);

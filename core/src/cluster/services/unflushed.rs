@@ -70,6 +70,7 @@ impl Services {
         lifecycle: LifecycleView<'_>,
     ) -> Result<(), LeaveError> {
         let mut rest = self.unflushed(lifecycle);
+        rest.messages = rest.messages.filter(|_| self.broadcast.may_lose_messages(lifecycle));
         rest.writes =
             self.map.may_lose_writes(lifecycle).then(|| rest.writes.take().unwrap_or_default());
         rest.shards.retain(|name, _| !self.placements.ended.contains(name));
