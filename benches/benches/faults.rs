@@ -23,7 +23,10 @@ async fn run(seed: u64, writes: u32, has_faults: bool) -> Result<Duration, TestF
         for number in 0..SECONDS * writes as usize {
             if let Some(map) = cluster.nodes().iter().cycle().nth(number % 10) {
                 // A node with a fault may refuse or delay the write, which must not slow the others.
-                tokio::spawn(timeout(SECOND, map.put((number % 1000).to_string(), vec![7; 100])));
+                tokio::spawn(timeout(
+                    SECOND,
+                    map.put((number % 1000).to_string(), vec![7; 100]).local(),
+                ));
             }
             sleep(SECOND / writes).await;
         }

@@ -97,7 +97,7 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
     a.wait_for_stderr("that is not encrypted; give all nodes of the cluster the same key");
     stranger.write_stdin(b"an intruder\n");
     stranger.wait_for_stderr("waiting for a peer");
-    let log = stranger.end("TERM").err;
+    let log = stranger.end_with_loss().err;
     assert!(log.contains(" for handshakes)") && !log.contains("sent (0 for handshakes)"), "{log}");
     b.write_stdin(b"from b\n");
     c.wait_for_stdout("from b");

@@ -178,6 +178,15 @@ impl Running {
         finished
     }
 
+    /// Stops a node whose last work may be lost, and checks that its exit status says so.
+    #[track_caller]
+    pub(crate) fn end_with_loss(self) -> Finished {
+        self.signal("TERM");
+        let finished = self.finish();
+        assert_eq!(finished.code, Some(1), "{finished:?}");
+        finished
+    }
+
     /// Sends SIGKILL, and does not wait.
     pub(crate) fn kill(&mut self) {
         self.child.kill().expect("a process of ours");

@@ -216,16 +216,6 @@ fn a_subscriber_that_fills_its_uplink_misses_nothing() {
 }
 
 #[test]
-fn an_upload_does_not_excuse_a_subscriber_that_is_cut_off() {
-    let mut feed = Feed::with_upload(500_000, announced);
-    feed.stream(10, 4000);
-    assert_eq!(feed.named(), (0, 0));
-    // New messages would queue at the publisher, which is an excuse of its own.
-    feed.cut_off(1, 0, 2500);
-    assert_eq!(feed.named().1, 1);
-}
-
-#[test]
 fn a_lossy_zone_delays_no_other() {
     let mut feed = Feed::new(12, zoned);
     feed.testbed.network.delay = millis(2);

@@ -66,7 +66,7 @@ async fn both_sides_of_a_partition_write_and_the_later_write_wins() -> Result {
     b.map().delete("deleted").await?;
     c.map().put("right", "c").await?;
     sleep(secs(60)).await;
-    a.map().put("left", "a").await?;
+    a.map().put("left", "a").local().await?;
     let outcome = a.map().put("both", "later").confirmed_by(All).trust_member_list().await?;
     assert!(matches!(outcome, Outcome::Missed(reach) if (reach.have, reach.of) == (1, 3)));
     let refused = a.map().put("never", "x").confirmed_by(Recipients::live()).await;
@@ -94,8 +94,8 @@ async fn a_deleted_key_does_not_return_after_its_tombstone_is_purged() -> Result
     let b = short().seed(a.address()).join().await?;
     let _ = a.map().put("gone", "x").confirmed_by(All).await?;
     network.partition([a.address()], [b.address()]);
-    a.map().delete("gone").await?;
-    b.map().put("kept", "y").await?;
+    a.map().delete("gone").local().await?;
+    b.map().put("kept", "y").local().await?;
     assert_eq!(a.map().status().tombstones, 1);
     sleep(secs(30)).await;
     assert_eq!(a.map().status().tombstones, 0);
@@ -135,8 +135,7 @@ async fn the_only_holder_stays_until_a_new_node_has_caught_up() -> Result {
     }
     writer.leave().await?;
     network.set_latency(secs(1) / 50, secs(0));
-    let new = node(&network).seed(holder.address()).join().await?;
-    assert!(new.map().status().catching_up);
+    let new = node(&network).seed(holder.address()).start().await?;
     until(|| new.map().status().keys > 0).await;
     assert!(new.map().status().catching_up);
     holder.leave().await?;
@@ -293,7 +292,7 @@ async fn an_expiry_in_a_partition_spares_the_write_that_a_delete_beats() -> Resu
     a.map().put("deleted", "a").await?;
     a.map().put("taken", "a").await?;
     sleep(secs(1)).await;
-    c.map().delete("deleted").await?;
+    c.map().delete("deleted").local().await?;
     c.map().put("taken", "c").ttl(secs(5)).await?;
     until_all_have(&[&c], &[]).await;
     network.heal();
@@ -368,7 +367,7 @@ async fn a_full_replica_says_so_confirms_nothing_that_it_lacks_and_deletes_nothi
         .await;
 
     network.partition([a.address()], [small.address()]);
-    small.map().put("b", "own").await?;
+    small.map().put("b", "own").local().await?;
     sleep(secs(30)).await;
     network.heal();
     until(|| a.map().get("b").is_some()).await;
@@ -390,16 +389,16 @@ async fn a_node_that_leaves_flushes_its_writes_or_warns() -> Result {
     let [a, b, c] = cluster(&network).await?;
     network.set_loss(0.2);
     for number in 0..300 {
-        a.map().put(format!("key-{number}"), vec![0; 1000]).await?;
+        a.map().put(format!("key-{number}"), vec![0; 1000]).local().await?;
     }
     a.leave().await?;
     assert_eq!([&b, &c].map(|node| node.map().status().keys), [300; 2]);
 
     network.partition([b.address()], [c.address()]);
-    b.map().put("lost", "x").await?;
-    b.leave().await?;
+    b.map().put("lost", "x").local().await?;
+    let error = b.leave().await.expect_err("no member has the write");
     assert_eq!(a.unflushed(), None);
-    let silent = b.unflushed().and_then(|it| it.writes).ok_or("no report")?;
+    let silent = error.at_risk().writes.as_ref().ok_or("no report")?;
     assert!(silent.iter().any(|member| member.id() == c.id()));
     find(&mut b.events(), |event| {
         matches!(event, Event::Warning(Warning::UnconfirmedWrites { have: 0, .. })).then_some(())

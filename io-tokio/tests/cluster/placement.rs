@@ -262,9 +262,9 @@ async fn a_handler_that_hangs_delays_only_its_shard() -> Result {
     assert_eq!(logs(&b).call(&other, "x").timeout(Duration::from_millis(50)).await?, "1");
     drop(calls);
     assert_eq!(logs(&a).drain(secs(2)).await, Err(PlacementError::Draining(1)));
-    a.leave_within(secs(1)).await?;
+    let error = a.leave_within(secs(1)).await.expect_err("the shard hangs");
     let shard = logs(&b).table(1)?.shard_of(&slow);
-    assert_eq!(a.unflushed().ok_or("no report")?.shards["logs"], [shard]);
+    assert_eq!(error.at_risk().shards["logs"], [shard]);
     Ok(())
 }
 

@@ -109,7 +109,7 @@ async fn a_restored_backup_and_its_clone_undo_no_delete_and_lose_no_write() -> R
 
     let (c, d) = (
         durable(&network, root.path(), 2).start().await?,
-        durable(&network, root.path(), 3).start().await?,
+        durable(&network, root.path(), 3).seed(a.address()).start().await?,
     );
     c.map().put("c", "1").await?;
     d.map().put("d", "2").await?;

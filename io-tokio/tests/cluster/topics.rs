@@ -326,9 +326,9 @@ async fn a_node_that_leaves_flushes_its_publications_or_warns() -> Result {
     let mut events = b.observe();
     network.block(b.address(), c.address());
     b.publish("a", "3").await?;
-    b.leave_within(secs(1)).await?;
+    let error = b.leave_within(secs(1)).await.expect_err("a subscriber is out of reach");
     assert_eq!(a.unflushed(), None);
-    assert_eq!(b.unflushed().ok_or("no report")?.publications[0].id(), c.id());
+    assert_eq!(error.at_risk().publications[0].id(), c.id());
     find(&mut events, |it| {
         matches!(it, Event::Warning(Warning::UnconfirmedPublications(_))).then_some(())
     })

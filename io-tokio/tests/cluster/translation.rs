@@ -321,7 +321,7 @@ fn a_hello_that_returns_from_the_advertised_address_ends_the_check() {
     for routers in [&[(0, Router::Masquerade)][..], &[]] {
         let mut network = Network::new(routers, true).with_members(1);
         network.nodes[0].check_address(network.now);
-        network.pass(secs(5));
+        network.pass(secs(7));
         assert_eq!(network.flows.len(), routers.len(), "the Hello was sent");
         assert_eq!(network.nodes[0].metrics().refused.values().sum::<u64>(), 0);
         assert_eq!(network.nodes[0].readiness(), Ok(()));

@@ -212,7 +212,7 @@ fn the_status_and_the_metrics_show_an_overdue_commit() -> Result {
         network.simulate_disks();
         let cluster = Cluster::builder().network(&network).data_dir("data").join().await?;
         network.set_disk_latency(cluster.address(), Duration::MAX);
-        cluster.map().put("key", "").await?;
+        cluster.map().put("key", "").local().await?;
         tokio::time::sleep(Duration::from_secs(12)).await;
         tokio::time::resume();
 

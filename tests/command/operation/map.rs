@@ -184,13 +184,20 @@ fn a_read_says_if_the_map_is_not_synchronised() {
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let seed = silent.local_addr().expect("its address").to_string();
     let (_joining, at_joining) = nodes.node(&["--join", &seed]);
-    for (at, read) in [(&at, "get"), (&at, "list"), (&at_joining, "get")] {
-        let read = nodes.ask(&["kv", read, "a", "--json", "--node", at], "");
+    let refused = nodes.ask(&["kv", "get", "a", "--node", &at_joining], "");
+    assert!(refused.error().contains("--allow-stale"), "{refused:?}");
+    for (at, read) in
+        [(&at, &["get"][..]), (&at, &["list"]), (&at_joining, &["get", "--allow-stale"])]
+    {
+        let read = nodes.ask(&[&["kv"], read, &["a", "--json", "--node", at]].concat(), "");
         assert!(read.json()["synchronized"] == false && read.err.contains("not synchronised"));
     }
     let export = nodes.ask(&["kv", "export", "--node", &at], "");
     assert!(export.code == Some(2) && export.err.contains("may be incomplete"), "{export:?}");
-    assert_eq!(nodes.ask(&["kv", "export", "--allow-stale", "--node", &at], "").code, Some(0));
+    assert_eq!(
+        nodes.ask(&["kv", "export", "--allow-stale", "--allow-empty", "--node", &at], "").code,
+        Some(0)
+    );
 }
 
 #[test]

@@ -138,7 +138,7 @@ fn a_node_ends_with_its_terminal_and_writes_its_recording() {
     keys.write_all(b"a line\n").expect("the terminal is open");
     drop(keys);
     let status = node.wait().expect("a process of ours");
-    assert_eq!((status.code(), status.signal()), (Some(0), None));
+    assert_eq!((status.code(), status.signal()), (Some(1), None), "no other node has the line");
     assert!(trace.exists());
 }
 
@@ -168,7 +168,7 @@ fn log_lines_have_time_and_level() {
     assert!(warning.starts_with("20") && warning.contains(" WARN "), "{warning}");
     node.write_stdin(b"a line\n");
     node.wait_for_stderr("waiting for a peer");
-    let ended = node.end("TERM");
+    let ended = node.end_with_loss();
     assert!(ended.err.contains(" WARN rumormill: not sent: no other node"), "{ended:?}");
     let quiet = ["--log-format", "text", "--log-level", "error", "--check-config"];
     let quiet = nodes.ask(&[&["run"], &quiet[..]].concat(), "");

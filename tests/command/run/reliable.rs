@@ -100,7 +100,7 @@ fn the_sender_gets_the_number_of_lines_that_reached_no_node() {
     let (mut alone, _) = node(&[]);
     alone.write_stdin(&lines(1..=3));
     alone.wait_for_stderr("3 lines are kept");
-    let finished = alone.end("TERM");
+    let finished = alone.end_with_loss();
     assert!(
         finished.err.contains("no other node has confirmed the last 3 lines"),
         "{}",
@@ -243,6 +243,6 @@ fn the_first_line_that_is_not_sent_at_the_end_is_named() {
     }
     // The node reports only once that it keeps lines, possibly right after the first line.
     alone.wait_for_stderr(" kept");
-    let finished = alone.end("TERM");
+    let finished = alone.end_with_loss();
     assert!(finished.err.contains("not sent: `xxx"), "{}", finished.err);
 }

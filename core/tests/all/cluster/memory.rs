@@ -211,7 +211,10 @@ impl Cluster {
 
     fn put(&mut self, from: usize, key: &str, length: usize) -> u32 {
         self.confirm(from, |node, now, all| {
-            node.map_write_confirmed(now, &Write::put(key, payload(0, length)), all)
+            // A full replica is never fresh.
+            let mut all = all.clone();
+            all.trust_member_list = node.map_status().full;
+            node.map_write_confirmed(now, &Write::put(key, payload(0, length)), &all)
         })
     }
 

@@ -29,14 +29,14 @@ async fn a_crash_loses_exactly_the_unfinished_commits_in_memory_and_in_files() -
             Err(JoinError::Store(StoreError::InUse(_)))
         ));
         network.set_disk_latency(first.address(), secs(3));
-        first.map().put("unsynced", "").await?;
+        first.map().put("unsynced", "").local().await?;
         sleep(secs(2)).await;
         network.crash(first.address()).await?;
 
         let second = builder.clone().join().await?;
         assert_eq!(keys(&second), ["synced"]);
         network.set_disk_latency(second.address(), secs(3));
-        second.map().put("written before leaving", "").await?;
+        second.map().put("written before leaving", "").local().await?;
         second.leave().await?;
         assert_eq!(keys(&builder.join().await?), ["synced", "written before leaving"]);
         assert_eq!(root.path().join("data").exists(), !is_simulated);
@@ -90,7 +90,7 @@ async fn a_hanging_disk_is_reported_but_a_pause_or_a_jump_of_the_clock_is_not() 
     };
     sleep(secs(10)).await;
     network.set_disk_latency(a.address(), Duration::MAX);
-    a.map().put("key", "").await?;
+    a.map().put("key", "").local().await?;
     for offset in [-3_600_000, 3_600_000] {
         network.set_clock_offset(a.address(), offset);
         sleep(secs(2)).await;

@@ -93,9 +93,9 @@ async fn the_clocks_decide_which_concurrent_write_wins() -> Result {
         network.set_clock_offset(b.address(), offsets[1]);
         sleep(secs(10)).await;
         network.partition([a.address()], [b.address()]);
-        a.map().put("key", "earlier").await?;
+        a.map().put("key", "earlier").local().await?;
         sleep(secs(1)).await;
-        b.map().put("key", "later").await?;
+        b.map().put("key", "later").local().await?;
         network.heal();
         until(|| a.map().get("key") == b.map().get("key")).await;
         assert_eq!(a.map().get("key"), Some(winner.into()), "{offsets:?}");

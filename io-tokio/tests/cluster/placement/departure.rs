@@ -184,7 +184,7 @@ async fn leaving_outlasts_a_crashed_taker_and_gives_up_on_a_hung_shard() -> Resu
     assert_eq!(a.placement("app").call("k", "hang").await, Err(CallError::NoReply));
     let owner = a.placement("app").owner("k")?.ok_or("no owner")?;
     let (holder, start) = (if owner.id() == a.id() { &a } else { &b }, Instant::now());
-    holder.leave().await?;
+    assert!(holder.leave().await.is_err());
     assert_eq!((start.elapsed().as_secs(), dropped(holder).len()), (30, 1));
     Ok(())
 }
@@ -245,7 +245,7 @@ async fn a_member_without_a_release_tag_gets_nothing_relayed_and_is_named() -> R
     assert!(matches!(status(&b).obstacle, Some(Obstacle::Silent(it)) if it.id() == untagged.id()));
 
     let mut events = b.events();
-    b.leave().await?;
+    assert!(b.leave().await.is_err());
     while !matches!(problem(&mut events).await, Problem::DrainBlocked(it) if it.id() == untagged.id())
     {
     }

@@ -128,8 +128,8 @@ async fn a_short_lived_publisher_tells_a_silent_subscriber_of_the_gap_or_reports
             sleep(secs(3)).await;
             network.heal();
         };
-        tokio::join!(publisher.leave_within(patience), heal).0?;
-        assert_eq!(publisher.unflushed().is_none(), is_told);
+        let (left, ()) = tokio::join!(publisher.leave_within(patience), heal);
+        assert_eq!(left.is_ok(), is_told);
         assert_eq!(drain(&mut subscription).await.contains(&GAP.into()), is_told);
     }
     Ok(())

@@ -114,7 +114,7 @@ fn a_full_replica_and_its_directory_export_only_on_demand() {
     let directory = backup.to_string_lossy();
     let [a, b] = nodes.pair(&[], &["--data-dir", &directory, "--map-capacity", "1kB"]);
     a.ok("put app/a 1 --all");
-    a.ok(&format!("put long {}", "x".repeat(2000)));
+    a.ok(&format!("put long {} --local", "x".repeat(2000)));
     nodes.wait_for(&b.at, "a full replica", |status| status["map"]["full"] == true);
     let online = b.kv("export");
     b.process.signal("TERM");

@@ -25,25 +25,26 @@ fn a_restarted_node_has_its_keys_and_needs_no_seed() {
     let (nodes, data) = (Nodes::of("kv-restart"), folder("kv-restart-data"));
     let [first, second] = ["a", "b"].map(|name| path(&data, name));
     let [a, b] = nodes.pair(
-        &["--bind", HOST, "--data-dir", &first],
+        &["--bind", HOST, "--data-dir", &first, "--name", "a"],
         &["--bind", HOST, "--data-dir", &second, "--name", "b"],
     );
     assert!(a.ok("put a 1 --stored").starts_with("2 of 2 members have stored it after"));
     let (at_a, at_b) = (a.at.clone(), b.at.clone());
     drop((a, b));
 
-    let restart = |at: &str, data: &str| {
-        let mut node =
-            nodes.start(&["run", "--probe-interval=200ms", "--bind", at, "--data-dir", data]);
+    let restart = |at: &str, name: &str| {
+        let data = path(&data, name);
+        let place = ["--bind", at, "--data-dir", &data, "--name", name];
+        let mut node = nodes.start(&[&["run", "--probe-interval=200ms"], &place[..]].concat());
         node.wait_for_stderr("and has 1 key");
         node.wait_for_stderr("rejoining 1 remembered member");
         node
     };
-    let restarted = (restart(&at_a, &first), restart(&at_b, &second));
+    let restarted = (restart(&at_a, "a"), restart(&at_b, "b"));
     nodes.wait_for(&at_a, "the other node", |status| members(status, "alive") == 2);
     drop(restarted);
 
-    let _alone = restart(&at_a, &first);
+    let _alone = restart(&at_a, "a");
     let status = nodes.ask(&["status"], "").out;
     assert!(status.contains(&format!("absent since the restart: {at_b}")), "{status}");
     assert!(status.contains("map: 1 key, ") && status.contains("; durable"), "{status}");

@@ -94,7 +94,7 @@ fn bad_requests_change_nothing() {
     ] {
         assert_eq!(call(&site, request, body).0, code, "{request}");
     }
-    assert_eq!(stream(&site, "/export").rest(), "");
+    assert_eq!(stream(&site, "/export?allow_empty").rest(), "");
     let (code, written) = call(&site, "PUT /kv/a?stored", "");
     assert!(code == 504 && document(&written)["no_data_dir"] == true, "{written}");
 }

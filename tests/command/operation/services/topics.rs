@@ -119,13 +119,13 @@ fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it
     a.output("publish n first --all", 0);
     b.process.signal("STOP");
     a.output("publish n last", 0);
-    a.output("kv put key value", 0);
+    a.output("kv put key value --local", 0);
     nodes.wait_for(&a.at, "the lag", |status| status.to_string().contains(r#""lagging":true"#));
     let name = format!("{} (b)", b.at);
     assert!(a.output("status", 0).contains(&format!("\nlagging subscribers: {name};")));
     a.process.signal("TERM");
     assert!(a.process.wait_for_stderr("waiting for subscribers").contains(&name));
-    let log = a.process.end("TERM").err;
+    let log = a.process.end_with_loss().err;
     for what in ["publications", "writes to the map"] {
         assert!(log.contains(&format!("{what} may be lost: not confirmed by {name}")), "{log}");
     }

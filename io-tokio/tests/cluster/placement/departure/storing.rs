@@ -30,7 +30,7 @@ async fn the_last_node_lists_the_shards_that_it_has_not_stored() -> Result {
         (App { fails_to_stop: true, ..App::default() }, false),
     ] {
         let node = last_participant(&app).await?;
-        timeout(secs(60), node.leave()).await??;
+        assert_eq!(timeout(secs(60), node.leave()).await?.is_ok(), is_stored);
         assert_eq!(dropped(&node), all);
         assert_eq!([saved(&app), unstored(&node)].concat(), all);
         assert_eq!(unstored(&node).is_empty(), is_stored);
@@ -81,7 +81,7 @@ async fn a_shard_with_an_unconfirmed_transfer_is_listed_and_not_stored() -> Resu
     let app = App::new(2_000_000, millis(1));
     app.run(&[&a, &b], SHARDS).await?;
     network.set_link(b.address(), Link::default().rate(1_000_000));
-    b.leave_within(secs(5)).await?;
+    assert!(b.leave_within(secs(5)).await.is_err());
     let (in_transit, rest): (Vec<_>, _) =
         dropped(&b).into_iter().partition(|it| unstored(&b).contains(it));
     assert_eq!((in_transit.len(), rest), (1, saved(&app)));
@@ -110,7 +110,7 @@ async fn repeated_attempts_to_move_a_shard_do_not_count_as_progress() -> Result 
     assert_eq!(a.placement("app").call("k", "hang").await, Err(CallError::NoReply));
     let owner = a.placement("app").owner("k")?.ok_or("no owner")?;
     let holder = if owner.id() == a.id() { &a } else { &b };
-    timeout(secs(200), holder.leave()).await??;
+    assert!(timeout(secs(200), holder.leave()).await?.is_err());
     assert!(unstored(holder).len() == 1 && !saved(&app).is_empty());
     Ok(())
 }

@@ -33,7 +33,7 @@ impl Replica for Cluster {
     }
 
     async fn set(&self, key: String, value: String) -> Result<()> {
-        Ok(self.map().put(key, value).await?)
+        Ok(self.map().put(key, value).local().await?)
     }
 
     async fn keys(&self) -> usize {
