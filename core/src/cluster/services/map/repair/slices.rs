@@ -72,7 +72,7 @@ impl Slice {
 
     /// Whether the source is so slow that the traffic between zones is the lesser cost.
     pub(super) fn is_long_over(&self) -> bool {
-        self.used >= self.length + 2 * SLICE
+        self.used.saturating_sub(self.length) >= 2 * SLICE
     }
 
     pub(super) fn on_period(&mut self) {
