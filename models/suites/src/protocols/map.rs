@@ -270,7 +270,10 @@ fn switched<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let mut case = case(&disks, &settings(), &[KEPT]);
     case.setting.nodes.iter_mut().for_each(|node| node.protocol.is_passive = true);
     case.setting.first_requests = vec![(ModelPeer(0), Request::Compare(ModelPeer(1)))];
-    case.setting.requests = vec![(ModelPeer(1), Request::Switch(ModelPeer(2)))];
+    case.setting.requests = vec![
+        (ModelPeer(1), Request::Switch(ModelPeer(2))),
+        (ModelPeer(1), Request::SwitchToComplete(ModelPeer(2))),
+    ];
     stop_after(2, &mut case);
     case
 }
