@@ -233,6 +233,13 @@ impl Cluster {
         self.shared.lock().endpoint.absent_members()
     }
 
+    /// The [complete seeds](Scheduler::CompleteSeeds) that do not answer a node without a majority. Another side
+    /// of a partition may run there, so the node forgets no member. Empty while the node has a majority.
+    #[must_use]
+    pub fn silent_seeds(&self) -> Vec<SocketAddr> {
+        self.shared.lock().endpoint.silent_seeds()
+    }
+
     /// The members that have left the cluster and are no longer on the member list, but are still
     /// remembered. Unlike [absent](Self::absent_members) members, they are not recipients of
     /// confirmed messages. Only a key rotation waits for them.

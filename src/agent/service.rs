@@ -207,6 +207,7 @@ impl Service {
                 .latest_reachability()
                 .map(|it| it.started.as_millis() as u64),
             members,
+            silent_seeds: cluster.silent_seeds().iter().map(ToString::to_string).collect(),
             absent: absent.iter().map(|it| Member::new(it, None)).collect(),
             departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
             map: cluster.map().status(),

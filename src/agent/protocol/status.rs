@@ -82,6 +82,8 @@ pub struct Status {
     pub absent: Vec<Member>,
     /// Members that have left and are no longer listed. A key rotation still waits for them.
     pub departed: Vec<Member>,
+    /// The complete seeds that do not answer, and so keep a node without a majority from forgetting members.
+    pub silent_seeds: Vec<String>,
     pub map: MapStatus,
     /// The gauges of this node.
     pub gauges: BTreeMap<String, f64>,

@@ -59,6 +59,8 @@ struct Shown {
     loses_probes: bool,
     members: Vec<Member>,
     absent: Vec<Member>,
+    #[serde(default)]
+    silent_seeds: Vec<String>,
     totals: Totals,
     confirmations: ConfirmationCounts,
     connections: Option<Connections>,
@@ -148,6 +150,10 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
         zones(&shown).into_iter().for_each(|line| output.say(line));
         absent(&shown).for_each(|line| output.say(line));
+        if !shown.silent_seeds.is_empty() {
+            let advice = "no member is forgotten until they answer, or the scheduler drops them";
+            output.say(format_args!("silent seeds: {}; {advice}", shown.silent_seeds.join(", ")));
+        }
         if !shown.without_forward_secrecy.is_empty() {
             let advice = "restart them with --forward-secrecy prefer";
             output.say(format_args!(

@@ -64,6 +64,14 @@ impl Endpoint {
         self.lifecycle_view().absent(&self.view.members())
     }
 
+    /// The [complete seeds](crate::cluster::Scheduler::CompleteSeeds) that do not answer a node without a majority. Another side
+    /// of a partition may run there, so the node forgets no member. Empty while the node has a majority.
+    #[must_use]
+    pub fn silent_seeds(&self) -> Vec<SocketAddr> {
+        let pruning = self.services.turnover.pruning.as_ref();
+        pruning.map(|it| it.silent_seeds(self.lifecycle_view())).unwrap_or_default()
+    }
+
     /// Like [`absent_members`](Self::absent_members), but returns the unlisted members that have
     /// left. They do not count for confirmations, but a key rotation waits for them.
     #[must_use]

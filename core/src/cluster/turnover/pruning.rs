@@ -17,15 +17,16 @@ use super::WINDOW;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
+use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::cluster::{self, Config, Member, MemberState, Scheduler, Warning};
+use crate::cluster::{self, Config, Member, MemberState, Scheduler, Uncertainty, Warning};
 use crate::protocols::membership::{self, Kind, State};
-use crate::protocols::pruning::{Message, Notice, Pruning, Request, Settings};
+use crate::protocols::pruning::{self, Message, Notice, Pruning, Request, Settings};
 use crate::stacks::provider::Message::List;
 use crate::stacks::standard::Message::Neighbors;
 use crate::transport::frame::{ANNOUNCEMENT, Frame};
-use crate::{Event, SocketPeer};
+use crate::{Event, Peer, SocketPeer};
 
 /// The sequence numbers of the pings. They lie above those of the member list and of the roll call.
 pub(crate) const NUMBERS: Range<u16> = ANNOUNCEMENT - 255..ANNOUNCEMENT;
@@ -38,6 +39,8 @@ const RETRIES: u32 = 3;
 
 pub(crate) struct Pruner {
     pub(super) protocol: ServiceMachine<Pruning<SocketPeer>>,
+    /// The addresses in the latest list.
+    listed: BTreeSet<SocketPeer>,
 }
 
 impl Pruner {
@@ -52,8 +55,10 @@ impl Pruner {
             numbers: NUMBERS.len() as u8,
         };
         let is_needed = config.scheduler == Some(Scheduler::CompleteSeeds) && view.list().is_some();
-        is_needed
-            .then(|| Self { protocol: ServiceMachine::new(Pruning::new(settings), send, seed) })
+        is_needed.then(|| Self {
+            protocol: ServiceMachine::new(Pruning::new(settings), send, seed),
+            listed: BTreeSet::new(),
+        })
     }
 
     /// Looks for an answer in a message for the member list.
@@ -95,8 +100,20 @@ impl Pruner {
     /// Takes the result of a lookup that has begun at the time `began`.
     pub(crate) fn on_seeds(&mut self, cx: &mut Cx<'_>, seeds: &[SocketAddr], began: Duration) {
         let delay = periods(&cx.view.config, cx.now.saturating_sub(began));
-        let addresses = processes(cx, seeds);
-        self.request(cx, Request::List { addresses, delay });
+        self.listed = processes(cx, seeds);
+        let list =
+            pruning::List { addresses: self.listed.clone(), excused: excused(cx.lifecycle), delay };
+        self.request(cx, Request::List(list));
+    }
+
+    /// The listed addresses that keep a node without a majority from forgetting members.
+    pub(crate) fn silent_seeds(&self, lifecycle: LifecycleView<'_>) -> Vec<SocketAddr> {
+        if !matches!(lifecycle.reviewed_uncertainty(), Some(Uncertainty::NoMajority { .. })) {
+            return Vec::new();
+        }
+        let excused = excused(lifecycle);
+        let required = self.listed.difference(&excused).map(|it| it.address());
+        required.filter(|it| lifecycle.view.live_at(*it).is_none()).collect()
     }
 
     /// Reports the protocol's notices. Returns the members that the caller must forget.
@@ -136,6 +153,12 @@ fn processes(cx: &Cx<'_>, seeds: &[SocketAddr]) -> BTreeSet<SocketPeer> {
     };
     let seeds = seeds.iter().copied().map(SocketPeer::contact);
     seeds.filter(|it| families.contains(&it.address().is_ipv4()) && !is_virtual(it)).collect()
+}
+
+/// The addresses whose latest members have been forgotten.
+fn excused(lifecycle: LifecycleView<'_>) -> BTreeSet<SocketPeer> {
+    let has_left = |id| lifecycle.view.get(id).is_some_and(|it| it.state == MemberState::Left);
+    lifecycle.machine.forgotten.iter().filter(|id| has_left(**id)).map(Peer::to_contact).collect()
 }
 
 /// A time in probe intervals, rounded up.

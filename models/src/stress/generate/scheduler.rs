@@ -25,8 +25,12 @@ impl Generator {
             let lag = Duration::from_secs(self.one_of(&[0, 5, 30]));
             self.scenario.listing = Listing { lag, keeps_crashed: self.one_in(4) };
         }
-        let kind =
-            self.one_of(&[Self::crash_loops, Self::killed_pods, Self::replaced_behind_partition]);
+        let kind = self.one_of(&[
+            Self::crash_loops,
+            Self::killed_pods,
+            Self::replaced_behind_partition,
+            Self::scaled_in_behind_partition,
+        ]);
         let begin = BEGIN + self.uniform_time(40_000);
         kind(self, begin);
         if self.one_in(3) {
@@ -70,10 +74,39 @@ impl Generator {
 
     /// The larger side of a partition replaces its members, so the smaller side lists mostly dead ones.
     fn replaced_behind_partition(&mut self, begin: Duration) {
-        let smaller = self.number(2..=3);
-        let larger = smaller + 1;
-        self.scenario.nodes = larger + smaller;
+        let larger = self.two_sides();
         let end = self.replace_in_turn(begin, 1..larger);
+        self.partition(begin..end, larger);
+    }
+
+    /// Members leave the larger side of a partition, and some successors join it. The smaller side may then
+    /// be most of the list.
+    fn scaled_in_behind_partition(&mut self, begin: Duration) {
+        let larger = self.two_sides();
+        let mut at = begin;
+        for node in 1..larger {
+            at += self.time(1..=30_000);
+            self.push(at, node, Action::Leave);
+            if self.one_in(3) {
+                at += self.time(5000..=10_000);
+                self.push(at, node, Action::Start { moves: true });
+            }
+        }
+        self.partition(begin..at, larger);
+    }
+
+    /// Chooses the size of the cluster, and returns the size of its larger side.
+    fn two_sides(&mut self) -> usize {
+        let smaller = self.number(2..=3);
+        self.scenario.nodes = 2 * smaller + 1;
+        if self.one_in(3) {
+            self.scenario.config.expected_size = Some(self.scenario.nodes as u32);
+        }
+        smaller + 1
+    }
+
+    /// Cuts off the nodes from `larger` on, for at least this time.
+    fn partition(&mut self, Range { start: begin, end }: Range<Duration>, larger: usize) {
         let others = (larger + 1..self.scenario.nodes).collect();
         let length = end - begin + self.uniform_time(150_000);
         let partition = Fault::Partition { others, is_one_way: false };

@@ -71,7 +71,11 @@ impl AvailabilityOracle {
     pub(crate) fn applies(&self, cluster: &Cluster<'_>) -> bool {
         let config = &cluster.scenario.config;
         let size = match config.scheduler {
-            Some(Scheduler::CompleteSeeds) => cluster.scheduled_at(cluster.now).len(),
+            Some(Scheduler::CompleteSeeds) => {
+                // A lost majority stays lost while a listed process is silent.
+                let listed = cluster.scheduled_at(cluster.now).len();
+                if listed > cluster.members().count() { self.names(cluster) } else { listed }
+            }
             // A lone node may stay unavailable, unless its expected size is 1.
             Some(_) => config.expected_size.unwrap_or(2) as usize,
             None if config.replace_crashed => self.places(cluster),

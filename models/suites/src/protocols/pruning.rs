@@ -7,7 +7,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rumormill_core::unstable::pruning::{Message, Notice, Period, Pruning, Request, Settings};
+use rumormill_core::unstable::pruning::{
+    List, Message, Notice, Period, Pruning, Request, Settings,
+};
 use rumormill_core::{
     Change, Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
@@ -28,6 +30,7 @@ type World<X> = Case<Host<X>, Driver>;
 const FORGETS: &str = "a failed member that the list lacks is forgotten";
 const SPARES_LISTED: &str = "a failed member that the list has is not forgotten";
 const NEEDS_MOST: &str = "a node that reaches at most half of the list forgets nobody";
+const NEEDS_WHOLE: &str = "a node without a majority forgets nobody while a listed pod is silent";
 const NEEDS_NEW_ANSWERS: &str = "answers from before a failure do not count for that failure";
 const SPARES_YOUNG: &str = "a member that is younger than the list may be old is not forgotten";
 const NEEDS_ITSELF: &str = "a node that the list lacks forgets nobody";
@@ -51,6 +54,9 @@ pub(super) fn suites() -> Vec<Suite> {
         "two of five members have crashed, and one of them stays listed; one message is lost";
     let partition_about =
         "a partition leaves a node with half of the list, and with an unlisted member";
+    let half_about = "half of the list has joined behind a partition, and one member has crashed";
+    let shrinking_about = "the larger side of a partition scales in and is replaced, and the list follows at any time";
+    let recovery_about = "three of five members have crashed, and the list has a forgotten member";
     let late_about = "a partition isolates a node at any time while it forgets a crashed member";
     let young_about =
         "two new members are cut off before the list shows them; a lookup takes a period";
@@ -71,9 +77,26 @@ pub(super) fn suites() -> Vec<Suite> {
                 partition::<Seeded>,
                 &[
                     ("prunes_in_a_minority", NEEDS_MOST),
-                    ("prunes_with_half_of_the_list", NEEDS_MOST),
                     ("prunes_with_unlisted_answers", NEEDS_MOST),
                     ("prunes_without_answers", NEEDS_MOST),
+                ],
+            ),
+        Suite::new("pruning-half-2", half_about, half::<Machine>)
+            .with_external_peers()
+            .with_bugs(half::<Seeded>, &[("prunes_with_half_of_the_list", NEEDS_MOST)]),
+        Suite::new("pruning-shrinking-2", shrinking_about, shrinking::<Machine>)
+            .with_external_peers()
+            .with_bugs(
+                shrinking::<Seeded>,
+                &[("prunes_with_most_of_a_shrunken_list", NEEDS_WHOLE)],
+            ),
+        Suite::new("pruning-recovery-2", recovery_about, recovery::<Machine>)
+            .with_external_peers()
+            .with_bugs(
+                recovery::<Seeded>,
+                &[
+                    ("prunes_only_with_a_majority", FORGETS),
+                    ("waits_for_a_forgotten_member", FORGETS),
                 ],
             ),
         Suite::new("pruning-late-3", late_about, late::<Machine>)
@@ -118,9 +141,31 @@ fn crash<X: Protocol<ModelPeer>>() -> World<X> {
     Case { setting, properties: vec![forgets, spares(SPARES_LISTED, 3..4)] }
 }
 
-/// Members 3 and 4 are behind the partition, and still look alive.
+/// Member 3 is behind the partition, and still looks alive. Pod 5 has joined there.
 fn partition<X: Protocol<ModelPeer>>() -> World<X> {
-    Case { setting: setting(3, 6, &[0, 1, 3, 4], 5..6), properties: vec![spares(NEEDS_MOST, 0..6)] }
+    Case { setting: setting(3, 5, &[0, 1, 3, 5], 4..5), properties: vec![spares(NEEDS_MOST, 0..5)] }
+}
+
+fn half<X: Protocol<ModelPeer>>() -> World<X> {
+    Case { setting: setting(2, 3, &[0, 1, 3, 4], 2..3), properties: vec![spares(NEEDS_MOST, 0..3)] }
+}
+
+/// Members 2 to 4 are the larger side. Two of them leave, and a rolling update replaces the third.
+fn shrinking<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut setting = setting(2, 5, &[0, 1, 2, 3, 4], 2..5);
+    setting.requests = vec![
+        (FIRST, Step::Unlist(ModelPeer(2))),
+        (FIRST, Step::Unlist(ModelPeer(3))),
+        (FIRST, Step::Replace { old: ModelPeer(4), new: ModelPeer(5) }),
+    ];
+    Case { setting, properties: vec![spares(NEEDS_WHOLE, 0..5)] }
+}
+
+fn recovery<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut setting = setting::<X>(2, 5, &[0, 1, 5], 2..5);
+    setting.nodes[0].protocol.record.forgotten.insert(ModelPeer(5));
+    let forgets = claim(FORGETS, AlmostSurely, |it| it.forgotten.contains(&ModelPeer(4)));
+    Case { setting, properties: vec![forgets] }
 }
 
 fn late<X: Protocol<ModelPeer>>() -> World<X> {
@@ -276,6 +321,13 @@ enum Step {
     LookUp,
     Warn,
     Forget(ModelPeer),
+    /// The list drops a member that has left.
+    Unlist(ModelPeer),
+    /// The list shows a new process in place of a member.
+    Replace {
+        old: ModelPeer,
+        new: ModelPeer,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -335,7 +387,12 @@ impl<X: Protocol<ModelPeer>> Host<X> {
 
     fn take_list(&mut self, context: &mut Cx<'_, X>, addresses: BTreeSet<ModelPeer>, delay: u32) {
         self.has_current_list = true;
-        self.request(context, &Request::List { addresses, delay });
+        let excused = self.record.forgotten.clone();
+        let request = match excused.is_empty() {
+            true => Request::PlainList(addresses, delay),
+            false => Request::List(List { addresses, excused, delay }),
+        };
+        self.request(context, &request);
     }
 
     fn forget(&mut self, member: ModelPeer) {
@@ -414,6 +471,11 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
             Step::LookUp => self.look_up(context),
             Step::Warn => self.record.has_warned = true,
             Step::Forget(member) => self.forget(member),
+            Step::Unlist(member) => _ = self.listed.remove(&member),
+            Step::Replace { old, new } => {
+                self.listed.remove(&old);
+                self.listed.insert(new);
+            }
         }
     }
 
