@@ -8,6 +8,7 @@
 mod absent;
 mod completeness;
 mod counts;
+mod fading;
 mod forgetting;
 mod freshness;
 mod names;
@@ -278,6 +279,7 @@ impl Lifecycle {
             view.is_alone() && self.with_view(view).is_isolated(&view.members());
         let freshness = self.with_view(view).freshness();
         self.connectivity.outage.review(view, freshness);
+        self.connectivity.fading.review(view);
         self.outdated.review(view);
         let departed = view.summary.departed.clone();
         let needed = if self.machine.remembered.is_empty() { Vec::new() } else { view.members() };

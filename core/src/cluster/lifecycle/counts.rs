@@ -22,6 +22,8 @@ pub(crate) struct Counts {
     pub(super) known: u32,
     /// The number of *absent* members, which the node remembers although they are not on its list.
     pub(super) absent: u32,
+    /// The number of [fading](super::fading) members, which count only against a majority.
+    pub(super) fading: u32,
     /// The size that the cluster should have. Unless it is configured, it is `known` plus `absent`.
     pub(super) expected: u32,
 }
@@ -29,7 +31,7 @@ pub(crate) struct Counts {
 impl Counts {
     /// The number of members to which a majority refers.
     pub(super) fn size(self) -> u32 {
-        self.known.max(self.expected)
+        (self.known + self.fading).max(self.expected)
     }
 
     /// The smallest number of members that are a majority.
@@ -49,7 +51,8 @@ impl Counts {
 
 impl LifecycleView<'_> {
     pub(crate) fn count(self, members: &[Member]) -> Counts {
-        let mut counts = Counts { alive: 0, live: 0, known: 0, absent: 0, expected: 0 };
+        let fading = self.fading(members);
+        let mut counts = Counts { alive: 0, live: 0, known: 0, absent: 0, fading, expected: 0 };
         for member in self.counted(members) {
             counts.alive += u32::from(member.state == MemberState::Alive);
             counts.live += u32::from(member.is_live());
@@ -75,23 +78,24 @@ impl LifecycleView<'_> {
         // A member that has just failed is no longer in `list.size()`, and not yet in the cached
         // `summary.failed`. It is still in `summary.live`, so take the larger of the two live
         // counts.
-        let known = list.size().max(view.summary.live.len() as u32) + view.summary.failed;
+        let failed = view.summary.failed.max(self.connectivity.fading.most());
+        let known = list.size().max(view.summary.live.len() as u32) + failed;
         let alive = list.size().saturating_sub(list.suspected());
         let expected = self.expected_size().unwrap_or(0);
-        let worst = Counts { alive, live: alive, known, absent: 0, expected };
+        let worst = Counts { alive, live: alive, known, absent: 0, fading: 0, expected };
         worst.has_live_majority() && machine.remembered.is_empty() && !view.is_alone()
     }
 
     /// Whether the live members are a majority once the members that have left are subtracted from
     /// the expected size. A member that has left cannot be on the other side of a partition.
     pub(super) fn is_majority_of_the_rest(self, members: &[Member]) -> bool {
-        let Counts { live, absent, .. } = self.count(members);
+        let Counts { live, absent, fading, .. } = self.count(members);
         let failed = members.iter().filter(|it| it.state == MemberState::Failed).count() as u32;
         let size = self.connectivity.shortfall.updated(self, members).remaining_size();
         // A node does not know of departures whose records had expired before it joined. The last
         // remaining node need not know them, provided that its view was once fresh. The caller has
         // checked that the node is ready, so the other members have left and not failed.
         let is_last = live == 1 && self.connectivity.outage.was_fresh;
-        live > failed + absent && (is_last || 2 * live as usize > size)
+        live > failed + absent + fading && (is_last || 2 * live as usize > size)
     }
 }

@@ -7,6 +7,7 @@ use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
 use super::LifecycleView;
+use super::fading::Fading;
 use super::freshness::Outage;
 use super::shortfall::Shortfall;
 use crate::cluster::event::sink::{EventSink, WarningKey};
@@ -144,6 +145,7 @@ pub(crate) struct Connectivity {
     pause: Duration,
     pub(crate) outage: Outage,
     pub(super) shortfall: Shortfall,
+    pub(super) fading: Fading,
 }
 
 impl Connectivity {

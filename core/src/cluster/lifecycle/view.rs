@@ -79,8 +79,8 @@ impl LifecycleView<'_> {
     /// majority is enough.
     pub(crate) fn uncertainty(self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
         let counts = self.count(members);
-        let Counts { live, known, absent, expected, .. } = counts;
-        if only_live && !counts.has_live_majority() {
+        let Counts { live, known, absent, fading, expected, .. } = counts;
+        if (only_live || fading > 0) && !counts.has_live_majority() {
             Some(Uncertainty::NoMajority { live, known: counts.size() })
         } else if !only_live && known < expected {
             let absent = if self.expected_size().is_none() { absent } else { 0 };

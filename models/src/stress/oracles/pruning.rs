@@ -8,9 +8,6 @@ use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, State};
 use crate::stress::violation::{Verdict, ensure};
 
-/// After a partition, the two sides find each other within this many probe intervals.
-const MERGING: u32 = 10;
-
 /// Checks a member that a process has forgotten because the seeds lack it.
 pub(crate) fn check_unlisted(cluster: &Cluster<'_>, pid: Pid, member: &Member) -> Verdict {
     let forgotten = &cluster.processes[cluster.pid(member.id())?];
@@ -26,14 +23,8 @@ pub(crate) fn check_unlisted(cluster: &Cluster<'_>, pid: Pid, member: &Member) -
 }
 
 /// Checks that any two members that would confirm a message have a live member in common.
-///
-/// The promise is about a lasting partition. Just after the partition has healed, a member may hear that the
-/// dead members are forgotten before it hears of the live ones.
 pub(crate) fn check_majorities(cluster: &Cluster<'_>) -> Verdict {
-    let since_healing = cluster.now.checked_sub(cluster.unreachable_until);
-    let interval = cluster.scenario.config.probe_interval();
-    let is_merging = since_healing.is_some_and(|it| it < interval * MERGING);
-    if cluster.scenario.config.scheduler != Some(Scheduler::CompleteSeeds) || is_merging {
+    if cluster.scenario.config.scheduler != Some(Scheduler::CompleteSeeds) {
         return Ok(());
     }
     let requirement = Requirement::from(Recipients::live());
