@@ -232,6 +232,7 @@ impl<'a> ClusterSim<'a> {
         let members: Vec<_> = cluster.members().collect();
         limits::check(cluster)?;
         pruning::check_majorities(cluster)?;
+        pruning::check_floor(cluster)?;
         starvation::check(cluster)?;
         members.iter().try_for_each(|pid| transport::check(cluster, *pid))?;
         members.iter().try_for_each(|pid| membership::check_detection(cluster, *pid))?;

@@ -91,11 +91,12 @@ impl LifecycleView<'_> {
     pub(super) fn is_majority_of_the_rest(self, members: &[Member]) -> bool {
         let Counts { live, absent, fading, .. } = self.count(members);
         let failed = members.iter().filter(|it| it.state == MemberState::Failed).count() as u32;
-        let size = self.connectivity.shortfall.updated(self, members).remaining_size();
+        let shortfall = self.connectivity.shortfall.updated(self, members);
+        let size = shortfall.remaining_size();
         // A node does not know of departures whose records had expired before it joined. The last
         // remaining node need not know them, provided that its view was once fresh. The caller has
         // checked that the node is ready, so the other members have left and not failed.
-        let is_last = live == 1 && self.connectivity.outage.was_fresh;
+        let is_last = live == 1 && self.connectivity.outage.was_fresh && shortfall.forgotten == 0;
         live > failed + absent + fading && (is_last || 2 * live as usize > size)
     }
 }
