@@ -8,6 +8,7 @@
 mod absent;
 mod completeness;
 mod counts;
+mod expiry;
 mod fading;
 mod forgetting;
 mod freshness;
@@ -33,6 +34,7 @@ pub use readiness::NotReady;
 pub(super) use wire::departure;
 
 use self::completeness::Completeness;
+use self::expiry::Expiry;
 use self::forgetting::Retention;
 use self::outdated::Outdated;
 use self::readiness::Connectivity;
@@ -42,7 +44,7 @@ use super::view::NodeView;
 use super::{Member, MemberState, Message, Metrics, Warning};
 use crate::driver::session::OpenError;
 use crate::driver::{Dropped, Host, Input, Mismatch, Recordable, Refused};
-use crate::protocols::lifecycle::{self, List, Notice, Request, Trust};
+use crate::protocols::lifecycle::{self, List, Notice, Request, Timer, Trust};
 use crate::protocols::membership::record::RECORD;
 use crate::protocols::membership::{self, Kind, MAX_RECORDS};
 use crate::stacks::provider::{self, Provider};
@@ -59,6 +61,7 @@ pub(super) struct Lifecycle {
     pub(super) connectivity: Connectivity,
     completeness: Completeness,
     retention: Retention,
+    expiry: Expiry,
     pub(super) outdated: Outdated,
     /// Older members with this node's name. Such a member may be this node's own crashed
     /// predecessor. It is therefore reported as a name conflict only once it has answered.
@@ -81,6 +84,7 @@ impl Lifecycle {
             connectivity: Connectivity::new(view.now),
             completeness: Completeness::default(),
             retention: Retention::default(),
+            expiry: Expiry::default(),
             outdated: Outdated::default(),
             namesakes: BTreeSet::new(),
             former_id,
@@ -133,7 +137,10 @@ impl Lifecycle {
 
     pub(super) fn on_timeout(&mut self, view: &NodeView, transport: &mut Transport) {
         while let Some(timer) = self.host.pop_due(view.now) {
-            self.step(view, transport, timer);
+            match timer {
+                Event::Timer(Timer::Retention) => self.expiry.is_overdue = true,
+                timer => self.step(view, transport, timer),
+            }
         }
     }
 
@@ -285,6 +292,16 @@ impl Lifecycle {
         let needed = if self.machine.remembered.is_empty() { Vec::new() } else { view.members() };
         let members = self.with_view(view).listed(&needed);
         self.request(view, transport, Request::Review { departed, members });
+        let Self { machine, connectivity, expiry, .. } = self;
+        expiry.review(LifecycleView { view, machine, connectivity });
+        if expiry.take_overdue() {
+            self.step(view, transport, Event::Timer(Timer::Retention));
+        }
+    }
+
+    /// For how many further periods the member list must be told to keep its failed members.
+    pub(super) fn extension_of_retention(&self, view: &NodeView) -> Option<u16> {
+        self.expiry.extension(self.with_view(view))
     }
 
     /// The housekeeping after the join, and after each change of the member list.

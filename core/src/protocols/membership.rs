@@ -674,6 +674,9 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 self.seeds = Contacts::new(seeds);
                 self.seeds.remove(|seed| seed.shares_place_with(&me));
             }
+            Request::Retain(periods) => {
+                self.members.limit_age_of_failures(self.settings.remember.saturating_sub(periods));
+            }
             Request::Leave => {
                 let record = Record::new(me, incarnation, State::Left);
                 let _it_is_there = self.members.merge(&record, most, &self.settings);

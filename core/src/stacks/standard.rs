@@ -106,6 +106,11 @@ impl<P: Peer> Request<P> {
         Self::Neighbors(provider::Request::List(membership::Request::Describe(profile)))
     }
 
+    /// Keeps each failed member on the member list for at least this many further periods.
+    pub(crate) fn retain(periods: u16) -> Self {
+        Self::Neighbors(provider::Request::List(membership::Request::Retain(periods)))
+    }
+
     /// Replaces the seeds, for example after their host names were resolved again.
     #[must_use]
     pub fn contacts(seeds: Vec<P>) -> Self {

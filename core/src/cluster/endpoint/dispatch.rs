@@ -344,6 +344,9 @@ impl Endpoint {
             self.report_rule(&expired, ForgetRule::Expired);
             self.announce_departures(&expired);
         }
+        if let Some(periods) = self.lifecycle.extension_of_retention(&self.view) {
+            self.request(Request::retain(periods));
+        }
         self.review_replacement();
     }
 

@@ -279,6 +279,12 @@ impl<P: Peer> Members<P> {
         }
     }
 
+    pub(super) fn limit_age_of_failures(&mut self, most: u16) {
+        for member in self.list.iter_mut().filter(|member| member.state == State::Failed) {
+            member.age = member.age.min(most);
+        }
+    }
+
     /// Changes an entry, and updates the counters and the digest.
     fn change(&mut self, index: usize, change: impl FnOnce(&mut Member<P>)) {
         let member = &mut self.list[index];

@@ -180,6 +180,8 @@ pub enum Request<P: Peer> {
     Contacts(Vec<P>),
     /// Announces a graceful leave to the cluster. Stop the node afterwards.
     Leave,
+    /// Keeps each failed member on the list for at least this many further periods.
+    Retain(u16),
 }
 
 /// Why a member is suspected, or has failed.

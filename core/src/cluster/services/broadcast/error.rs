@@ -71,8 +71,8 @@ pub enum SendError {
 fn advice(why: &Uncertainty) -> &'static str {
     match why {
         Uncertainty::NoMajority { .. } => {
-            "; if a scheduler replaces crashed members under new names, set `scheduler`, \
-             which implies `replace_crashed`"
+            "; if the failed members are gone for good, call `forget_failed(true)`; if a scheduler replaces \
+             crashed members under new names, set `scheduler`, which implies `replace_crashed`"
         }
         Uncertainty::BelowExpectedSize { absent: 1.., .. } => {
             "; if the `absent_members` are gone for good, `forget` them"
