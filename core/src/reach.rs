@@ -21,7 +21,8 @@ use crate::{Ticks, as_set};
 #[non_exhaustive]
 pub enum Uncertainty {
     /// The node has no seeds, is alone, and has just started: it may be a restarted member of a
-    /// larger cluster. This ends after six probe intervals.
+    /// larger cluster. This ends when it meets a member, or after 60 probe intervals. On loopback, it ends
+    /// after six.
     #[error("the node has just started alone, and members of an earlier run may still find it")]
     JustStarted,
     /// The requirement counts only live members, but they are not a majority. The node may be on

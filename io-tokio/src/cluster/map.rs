@@ -138,8 +138,8 @@ impl Map {
     /// the map when this node joined. [`join`](super::ClusterBuilder::join) waits for that, too, but only
     /// while a copy can come.
     ///
-    /// A node without seeds or other members waits for six probe intervals. It may have just
-    /// restarted, and the wait gives its former cluster time to find it. An [expected
+    /// A node without seeds or other members waits for 60 probe intervals, or six on loopback. It may
+    /// have just restarted, and the wait gives its former cluster time to find it. An [expected
     /// size](super::Config::expected_size) of 1 avoids this wait.
     ///
     /// With a greater expected size, the call waits for a majority of that size, without a timeout. So

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::Service;
 use crate::agent::protocol::freshness::{MapMark, Staleness};
-use crate::cluster::{NotReady, Stale};
+use crate::cluster::{NotReady, Stale, Uncertainty};
 
 /// How long a read waits for the map's first synchronisation, in which a newly started node copies
 /// the map from a peer.
@@ -62,18 +62,18 @@ impl Service {
     ) -> Result<MapMark, StaleRead> {
         let mark = self.map_mark().await;
         let stale = admit(mark.stale, refuse_stale)?;
-        if !allow_stale && !self.cluster.map().status().has_copy && !self.is_trial() {
+        if !allow_stale && !self.cluster.map().status().has_copy && !self.is_lone_founder() {
             return Err(StaleRead::NoCopy(stale.unwrap_or(Stale::MapUnsynchronized.into())));
         }
         Ok(MapMark { stale, ..mark })
     }
 
-    /// Whether the node is a lone founder on loopback, which does not wait for members of an earlier run.
-    fn is_trial(&self) -> bool {
+    /// Whether the node is a founder that has met nobody, and has stopped waiting for a copy of the map.
+    fn is_lone_founder(&self) -> bool {
         let cluster = &self.cluster;
-        cluster.address().ip().is_loopback()
-            && cluster.readiness().is_ok()
-            && cluster.links().is_empty()
+        let is_new = cluster.address().ip().is_loopback()
+            || cluster.freshness() == Err(Stale::Uncertain(Uncertainty::JustStarted));
+        is_new && cluster.readiness().is_ok() && cluster.links().is_empty()
     }
 
     /// Returns the mark to send at the end of a key listing. `start` is the mark from when the
@@ -102,15 +102,15 @@ impl Service {
     }
 
     /// Waits briefly for the first synchronisation, and returns whether the local copy of the map
-    /// is complete. A copy that has reached its capacity counts as incomplete. A founder on
-    /// loopback does not wait.
+    /// is complete. A copy that has reached its capacity counts as incomplete. A lone founder
+    /// does not wait.
     async fn synchronize(&self) -> bool {
         let map = self.cluster.map();
         let status = map.status();
         if status.synchronized || status.full {
             return !status.full;
         }
-        !self.is_trial() && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))
+        !self.is_lone_founder() && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))
     }
 }
 
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
     use crate::agent::service::Result;
     use crate::cluster::testing::Link;
-    use crate::cluster::{Cluster, Config, MemoryNetwork, Uncertainty};
+    use crate::cluster::{Cluster, Config, MemoryNetwork};
 
     async fn until(condition: impl Fn() -> bool) -> Result<()> {
         let polling = async {

@@ -9,6 +9,9 @@ use super::{Connectivity, Machine};
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Uncertainty};
 
+/// The members of a moved seed find it within this many probe intervals. That outlasts a DNS cache of 30 s.
+const LOOKUP_INTERVALS: u32 = 60;
+
 /// Read-only access to the life cycle.
 #[derive(Clone, Copy)]
 pub(crate) struct LifecycleView<'a> {
@@ -85,13 +88,27 @@ impl LifecycleView<'_> {
         } else if !only_live && known < expected {
             let absent = if self.expected_size().is_none() { absent } else { 0 };
             Some(Uncertainty::BelowExpectedSize { known, expected, absent })
-        } else if self.view.is_alone() && self.machine.may_be_restarting() {
+        } else if self.view.is_alone()
+            && (self.machine.may_be_restarting() || self.may_have_moved())
+        {
             Some(Uncertainty::JustStarted)
         } else if self.has_resumed() {
             Some(Uncertainty::Resumed)
         } else {
             (known == 1 && self.is_isolated(members)).then_some(Uncertainty::Isolated)
         }
+    }
+
+    /// Whether the node is a founder that may have restarted at a new address, which its members have yet to
+    /// look up. A founder on loopback is a trial or a test.
+    fn may_have_moved(self) -> bool {
+        let Self { view, machine, .. } = self;
+        let has_met_nobody = machine.seeds.is_founder() && !machine.joining.is_done();
+        let may_have_members = view.list().is_some() && view.config.expected_size.is_none();
+        has_met_nobody
+            && may_have_members
+            && !view.id().address().ip().is_loopback()
+            && view.running_time < view.config.probe_interval() * LOOKUP_INTERVALS
     }
 
     /// Like [`uncertainty`](Self::uncertainty) with `only_live`, but skips the scan of all members

@@ -77,6 +77,9 @@ fn advice(why: &Uncertainty) -> &'static str {
         Uncertainty::BelowExpectedSize { absent: 1.., .. } => {
             "; if the `absent_members` are gone for good, `forget` them"
         }
+        Uncertainty::JustStarted => {
+            "; if the node is meant to be alone, set an `expected_size` of 1"
+        }
         _ => "",
     }
 }
