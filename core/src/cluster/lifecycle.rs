@@ -148,9 +148,11 @@ impl Lifecycle {
     /// last report.
     pub(super) fn observe(&mut self, view: &NodeView, transport: &mut Transport) {
         let known = self.machine.list;
+        let has_joined = self.machine.joining.is_done();
+        let is_steady = self.connectivity.outage.is_past();
         let list = match &view.node.protocol.neighbors {
             Provider::List(list) => List {
-                is_complete: self.completeness.observe(list, self.machine.joining.is_done()),
+                is_complete: self.completeness.observe(list, has_joined, is_steady),
                 is_ahead: list.is_ahead(),
                 is_slowed: list.slowdown() > 1,
                 is_last: list.size() == 1 && self.with_view(view).is_last(),
@@ -160,6 +162,7 @@ impl Lifecycle {
             Provider::Guest(copy) => List { is_complete: copy.is_complete(), ..known },
             Provider::Overlay(_) => known,
         };
+        self.connectivity.may_be_merging = self.completeness.may_be_merging();
         if list != known {
             self.request(view, transport, Request::Observe(list));
         }

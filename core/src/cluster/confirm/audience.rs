@@ -44,7 +44,7 @@ pub(crate) fn check_list(
         Err(SendError::Overlay)
     } else if requirement.trust_member_list || requirement.at_least.is_some() {
         Ok(())
-    } else if !lifecycle.has_joined() {
+    } else if !lifecycle.knows_all_members() {
         Err(SendError::NotJoined)
     } else {
         let uncertainty = lifecycle.uncertainty(requirement.recipients.only_live, list);

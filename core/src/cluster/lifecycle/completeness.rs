@@ -9,27 +9,48 @@
 //! may be merging. The remaining pages may then hold many more members, so the list counts as
 //! incomplete until the copy ends. A member that appears between two pages says nothing about the
 //! list that is being copied.
+//!
+//! A flapping member starts such a copy whenever it returns, and rarely finishes it. So a node that has
+//! had no outage keeps its list complete while only members return that it knows. It stays fresh, but
+//! holds back its confirmations until the copy shows whether there are further members.
 
 use crate::SocketPeer;
 use crate::protocols::membership::Membership;
 
 #[derive(Default)]
 pub(super) struct Completeness {
-    /// The number of live members at the latest observation, if the list counted as complete.
-    size: Option<u32>,
+    /// The number of live members at the latest observation, unless the list may have been merging.
+    live: Option<u32>,
+    /// The number of entries at the latest observation, if the list counted as complete.
+    known: Option<usize>,
     /// The page that the node awaited at the latest observation.
     page: Option<(SocketPeer, u32)>,
 }
 
 impl Completeness {
-    /// Returns whether `list` counts as complete. Call this after each change of the list.
-    pub(super) fn observe(&mut self, list: &Membership<SocketPeer>, has_joined: bool) -> bool {
+    /// Returns whether `list` counts as complete. Call this after each change of the list. A node
+    /// `is_steady` if it has had no outage of late.
+    pub(super) fn observe(
+        &mut self,
+        list: &Membership<SocketPeer>,
+        has_joined: bool,
+        is_steady: bool,
+    ) -> bool {
         let is_between_pages = self.page.is_some() && self.page == list.awaited_page();
-        let stays_complete = self.size.is_some_and(|size| list.size() <= size || is_between_pages);
-        let is_complete = list.is_complete() || has_joined && stays_complete;
-        self.size = is_complete.then_some(list.size());
+        let has_same_live = self.live.is_some_and(|it| list.size() <= it || is_between_pages);
+        let has_same_known =
+            self.known.is_some_and(|it| list.members().len() <= it || is_between_pages);
+        let is_settled = list.is_complete() || has_joined && has_same_live;
+        let is_complete = is_settled || has_joined && is_steady && has_same_known;
+        self.live = is_settled.then_some(list.size());
+        self.known = is_complete.then_some(list.members().len());
         self.page = list.awaited_page();
         is_complete
+    }
+
+    /// Whether members have appeared since the copy in progress began.
+    pub(super) fn may_be_merging(&self) -> bool {
+        self.live.is_none() && self.known.is_some()
     }
 }
 

@@ -86,6 +86,11 @@ impl Outage {
         }
     }
 
+    /// Whether the node is in no outage, and has recovered from any earlier one.
+    pub(super) fn is_past(&self) -> bool {
+        self.severity.is_none() && self.period.is_none()
+    }
+
     fn has_lost(&self, member: &Member) -> bool {
         !member.is_live() && self.period.as_ref().is_some_and(|it| member.changed >= *it.start())
     }

@@ -146,6 +146,8 @@ pub(crate) struct Connectivity {
     pub(crate) outage: Outage,
     pub(super) shortfall: Shortfall,
     pub(super) fading: Fading,
+    /// Whether a known member has returned, and the copy of its list may still reveal further members.
+    pub(super) may_be_merging: bool,
 }
 
 impl Connectivity {

@@ -25,6 +25,11 @@ impl LifecycleView<'_> {
         self.machine.has_joined(self.view.neighborhood())
     }
 
+    /// Whether the node has joined, and is copying no list that may have further members.
+    pub(crate) fn knows_all_members(self) -> bool {
+        self.has_joined() && !self.connectivity.may_be_merging
+    }
+
     pub(crate) fn is_unjoined(self) -> bool {
         self.machine.is_unjoined(self.view.neighborhood())
     }
