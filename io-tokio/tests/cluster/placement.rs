@@ -360,3 +360,38 @@ async fn on_request_the_shards_of_a_failed_member_wait_for_it() -> Result {
     assert_eq!(logs(&a).call(&of_d, "x").await?, "1");
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_refuses_calls_while_most_participants_have_failed() -> Result {
+    for (options, is_refused) in [
+        (options(), true),
+        (options().min_members(1), false),
+        (options().wait_for_failed(true), false),
+    ] {
+        let network = MemoryNetwork::new(1);
+        let [a, b, c] = servers(&network, options).await?;
+        let [key] = keys_of(&a)?;
+        network.partition([a.address()], [b.address(), c.address()]);
+        sleep(secs(30)).await;
+        assert_eq!(logs(&a).call(&key, "x").await.err(), is_refused.then_some(CallError::NoHolder));
+        assert_eq!(logs(&a).problem() == Some(Problem::CutOff(2)), is_refused);
+        network.heal();
+        sleep(secs(30)).await;
+        assert_eq!(logs(&a).call(&key, "").await? == "0", is_refused);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_holder_answers_beside_one_failed_participant_and_many_crashed_jobs() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = servers(&network, options()).await?;
+    let [key] = keys_of(&a)?;
+    for _ in 0..3 {
+        node(&network).seed(a.address()).join().await?.abort().await;
+    }
+    b.abort().await;
+    until(|| a.members().iter().filter(|it| it.is_live()).count() == 1).await;
+    assert_eq!(logs(&a).call(&key, "x").await?, "1");
+    Ok(())
+}

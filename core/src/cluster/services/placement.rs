@@ -334,7 +334,8 @@ impl Placements {
     /// Why calls find no holder, as far as this node can tell.
     pub(crate) fn problem(&self, view: &NodeView, name: &str) -> Option<Problem> {
         if let Some(server) = self.servers.get(name) {
-            return server.waiting_for(view).map(Problem::Waiting);
+            let cut_off = server.cut_off_from.map(Problem::CutOff);
+            return cut_off.or_else(|| server.waiting_for(view).map(Problem::Waiting));
         }
         let known = names(view.ids().filter_map(|id| view.get(id)));
         let is_unknown = !known.contains(name);

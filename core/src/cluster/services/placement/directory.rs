@@ -38,6 +38,8 @@ pub(super) struct Participants {
     pub(super) members: BTreeMap<SocketPeer, (Member, u8)>,
     pub(super) damped: BTreeSet<SocketPeer>,
     pub(super) refused: Vec<Refusal>,
+    /// The number of participants that have failed, and have not restarted.
+    pub(super) failed: usize,
     /// Cached tables, by the number of owners per shard.
     tables: BTreeMap<usize, Arc<Table>>,
 }
@@ -89,6 +91,9 @@ impl Participants {
         };
         let mut tagged =
             Vec::from_iter(all.iter().filter_map(|it| Some((it, Tag::read(it.tag(&key)?)))));
+        let has_failed =
+            |it: &Member| it.state() == MemberState::Failed && latest[it.name()] == age(it);
+        let failed = tagged.iter().filter(|(member, _)| has_failed(member)).count();
         tagged.retain(|(member, tag)| counts(member, *tag));
         tagged.sort_by_key(|(it, _)| (it.name(), Reverse((it.is_live(), age(it)))));
 
@@ -117,7 +122,7 @@ impl Participants {
                 *weight = u8::from(damped.contains(id));
             }
         }
-        Self { layout, members, damped, refused, tables: BTreeMap::new() }
+        Self { layout, members, damped, refused, failed, tables: BTreeMap::new() }
     }
 
     /// The table with `owners` owners per shard. The caller must have validated that number.

@@ -140,4 +140,10 @@ pub enum Problem {
     /// or too few other members take shards.
     #[error("no longer damps this node, which has its own weight again")]
     DampingEnded,
+    /// More than half of the participants have failed. They may have started this node's shards on the other side
+    /// of a partition, so the node refuses all calls.
+    #[error(
+        "refuses calls, since {0} participants have failed, which is most of them; if they are gone for good, forget them"
+    )]
+    CutOff(usize),
 }

@@ -59,6 +59,8 @@ impl Options {
     /// The default is 2, because a restarted node without seeds is alone at first and would
     /// otherwise start every shard. With an [expected size](crate::cluster::Config::expected_size)
     /// of 1, the default is 1.
+    ///
+    /// With 1, the node also keeps answering calls while most participants have failed.
     pub fn min_members(self, members: u32) -> Self {
         Self { min_members: Some(members), ..self }
     }

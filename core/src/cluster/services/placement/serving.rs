@@ -67,6 +67,8 @@ pub(super) struct Server {
     survey: Option<Survey>,
     /// Whether some live participant has a weight above 0, and so can take shards.
     has_taker: bool,
+    /// The number of failed participants, if they are so many that the node refuses calls.
+    pub(super) cut_off_from: Option<usize>,
     /// The number of consecutive probe intervals in which an obstacle kept missing shards from
     /// starting, or a silent participant held up the drain.
     obstructed: u32,
@@ -106,6 +108,7 @@ impl Server {
             is_stale: true,
             survey: Some(Survey::default()),
             has_taker: false,
+            cut_off_from: None,
             obstructed: 0,
             silence: Silence::default(),
             reminders: Reminders::default(),
@@ -171,6 +174,9 @@ impl Server {
 
     pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
         self.observe_outage(cx);
+        if let Some(failed) = self.cut_off_from {
+            warn(cx, self.name.as_str(), Problem::CutOff(failed));
+        }
         self.is_stale |= self.status.obstacle.is_some() || !is_list_reliable(cx.lifecycle);
         self.survey.iter_mut().for_each(|it| it.review(cx));
         for shard in mem::take(&mut self.paused) {
@@ -212,6 +218,10 @@ impl Server {
         self.is_stale = false;
         let me = cx.view.id();
         self.has_taker = participants.live().any(|(_, weight)| *weight > 0);
+        let may_serve_alone =
+            self.min_members(cx.view) <= 1 || self.options.tag.layout.waits_for_failed;
+        let is_minority = participants.failed > participants.live().count();
+        self.cut_off_from = (is_minority && !may_serve_alone).then_some(participants.failed);
         let other_takers = participants.undamped_takers().filter(|id| *id != me).count();
         let other_damped = participants.damped.iter().filter(|id| **id != me).count();
         self.damping.on_others(other_takers, other_damped);
@@ -238,14 +248,18 @@ impl Server {
         );
     }
 
+    fn min_members(&self, view: &NodeView) -> u32 {
+        let default = if view.config.expected_size == Some(1) { 1 } else { 2 };
+        self.options.min_members.unwrap_or(default)
+    }
+
     fn find_obstacle(
         &mut self,
         cx: &mut Cx<'_>,
         queries: &mut QueriesService,
         participants: &Participants,
     ) -> Option<Obstacle> {
-        let default = if cx.view.config.expected_size == Some(1) { 1 } else { 2 };
-        let least = self.options.min_members.unwrap_or(default);
+        let least = self.min_members(cx.view);
         if participants.live().count() < least as usize {
             return Some(Obstacle::TooFewMembers(least));
         }
@@ -382,7 +396,9 @@ impl Server {
         };
         let shard = shard_of(&key, self.options.tag.layout.shards);
         let queued = Queued { id, call: Call { from, key, payload }, deadline: cx.now + timeout };
-        if !self.serves(shard) {
+        if self.cut_off_from.is_some() {
+            queries.answer(cx, id, Err(wire::not_held(None)));
+        } else if !self.serves(shard) {
             queries.answer(cx, id, Err(self.redirect(cx, shard)));
         } else if !self.touch(shard).push(
             cx.now,
