@@ -58,6 +58,20 @@ BUGS = {
         "false",
         search=known(479),
     ),
+    "most-of-the-list-is-a-quorum": Bug(
+        "protocols/pruning.rs", "members.min((2 * whole).saturating_sub(1))", "0"
+    ),
+    "a-departure-counts-at-once": Bug(
+        "cluster/lifecycle/counts.rs", "self.fading(members)", "0"
+    ),
+    "the-forgotten-lower-the-floor": Bug(
+        "cluster/lifecycle/shortfall.rs",
+        "lifecycle.view.config.scheduler == Some(Scheduler::PartialSeeds)",
+        "false",
+    ),
+    "an-unaware-publisher-leaves-no-gap": Bug(
+        "cluster/services/topics/doubts.rs", "*known < established", "false"
+    ),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/counts.rs",
         "Counts { absent, expected, ..counts }",
@@ -303,7 +317,7 @@ BUGS = {
         "cluster/turnover/replacement.rs", "!config.replaces_crashed()", "true"
     ),
     "a-minority-forgets-unlisted-members": Bug(
-        "protocols/pruning.rs", "2 * (others + 1) > self.listed", "true"
+        "protocols/pruning.rs", "2 * (others + 1) > self.electorate", "true"
     ),
     "no-node-looks-up-the-seeds": Bug(
         "protocols/pruning.rs", "self.is_older(it, self.settings.lag)", "false"

@@ -177,7 +177,7 @@ impl Lifecycle {
     ) {
         if let Extension::Status { .. } = extension {
             self.outdated.confirm(from);
-            self.connectivity.on_reply(view.now);
+            self.connectivity.on_reply(view);
             transport.paths.open(view.now, from);
         }
         if let Some(message) = wire::read_extension(from, extension) {
@@ -382,7 +382,7 @@ impl Lifecycle {
         message: &mut membership::Message<SocketPeer>,
     ) -> bool {
         if let Kind::Ack { .. } | Kind::Nack { .. } | Kind::Piece { .. } = message.kind {
-            self.connectivity.on_reply(view.now);
+            self.connectivity.on_reply(view);
         }
         if let Kind::Piece { .. } = message.kind {
             message.records.iter().for_each(|record| self.outdated.confirm(record.peer));

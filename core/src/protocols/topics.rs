@@ -435,6 +435,13 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::MetOnJoining(peer) => {
                 self.links.entry(peer).and_modify(|link| link.predating = 0);
             }
+            Request::Doubt { member, after, until } => {
+                self.deliver_to(
+                    context,
+                    after + 1..=until,
+                    &Delivery::missed(member, None, 0).into(),
+                );
+            }
             Request::Forget(peer) => {
                 self.skip_backlog(context, peer);
                 self.forget(peer);

@@ -18,6 +18,7 @@ mod leaving;
 mod lingering;
 mod map;
 mod members;
+mod minorities;
 mod names;
 mod network;
 mod overtaking;

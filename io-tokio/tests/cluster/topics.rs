@@ -2,6 +2,7 @@
 
 mod allowance;
 mod lagging;
+mod outages;
 mod strangers;
 mod streams;
 

@@ -28,6 +28,9 @@ const SILENT_INTERVALS: u32 = 16;
 /// from a member that probes the target indirectly.
 const UNANSWERED_INTERVALS: u32 = 3;
 
+/// The probe intervals between two replies if one probe is lost entirely.
+const SHORTEST_SILENCE: u32 = 2;
+
 /// The minimum time without replies before a node considers itself cut off, however short its probe
 /// interval. It allows for a busy host pausing the process.
 const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
@@ -139,6 +142,8 @@ pub(crate) struct Connectivity {
     pub(crate) has_invalid_certificate: bool,
     /// When the node last had evidence that it reaches the cluster.
     heard: Duration,
+    /// When the latest [silence](LifecycleView::has_had_silence) ended.
+    silence_ended: Option<Duration>,
     /// When the process last resumed after a pause.
     resumed: Duration,
     /// How long that pause lasted.
@@ -165,9 +170,17 @@ impl Connectivity {
     }
 
     /// Notes a reply, which shows that the node can both send and receive.
-    pub(super) fn on_reply(&mut self, now: Duration) {
-        self.heard = now;
+    pub(super) fn on_reply(&mut self, view: &NodeView) {
+        if self.is_silent(view) {
+            self.silence_ended = Some(view.now);
+        }
+        self.heard = view.now;
         self.outage.is_unanswered = false;
+    }
+
+    fn is_silent(&self, view: &NodeView) -> bool {
+        let is_probing = view.list().is_some() && !view.is_alone();
+        is_probing && view.now - self.heard >= view.config.probe_interval() * SHORTEST_SILENCE
     }
 
     pub(super) fn on_resumed(&mut self, now: Duration, pause: Duration) {
@@ -205,6 +218,14 @@ impl Connectivity {
 }
 
 impl LifecycleView<'_> {
+    /// Whether a whole probe has just gone without any reply, even from the members that relay it. That is
+    /// the only sign of an outage which is too short for a suspicion.
+    pub(crate) fn has_had_silence(self) -> bool {
+        let Self { view, connectivity, .. } = self;
+        let is_recent = |end| view.now - end < view.config.probe_interval() * SHORTEST_SILENCE;
+        connectivity.is_silent(view) || connectivity.silence_ended.is_some_and(is_recent)
+    }
+
     /// Whether the node has resumed so recently that members may still list it as failed.
     pub(super) fn is_returning(self) -> bool {
         let Connectivity { resumed, pause, .. } = *self.connectivity;

@@ -16,6 +16,7 @@ mod history;
 mod inbound;
 mod lingering;
 mod recent;
+mod reunions;
 mod tree;
 
 use alloc::collections::BTreeMap;
@@ -36,6 +37,7 @@ use self::backpressure::Backpressure;
 use self::inbound::Inbound;
 use self::lingering::Lingering;
 use self::recent::Recent;
+use self::reunions::Reunions;
 use self::tree::Tree;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
@@ -80,6 +82,7 @@ pub(crate) struct Broadcast {
     was_blocked: bool,
     bottlenecks: Bottlenecks,
     tree: Tree,
+    reunions: Reunions,
     pub(crate) lingering: Lingering,
     pub(crate) history: History,
     pub(crate) inbound: Inbound,
@@ -114,6 +117,7 @@ impl Broadcast {
             was_blocked: false,
             bottlenecks: Bottlenecks::default(),
             tree: Tree::new(seed),
+            reunions: Reunions::default(),
             lingering: Lingering::default(),
             history,
             inbound,
@@ -129,7 +133,7 @@ impl Broadcast {
 
     /// Inspects an incoming message. Returns whether the protocol stack should get it.
     pub(crate) fn observe(&mut self, view: &NodeView, from: SocketPeer, message: &Message) -> bool {
-        self.history.observe(view, from, message)
+        self.history.observe(view, from, message) && self.reunions.observe(from, message)
     }
 
     /// Frames an outgoing message. Also returns the recipients, if they are not all of `to`.
@@ -529,6 +533,7 @@ impl Service for Broadcast {
             view.get(id).is_some() || view.streams().stream(id).is_some()
         });
         self.history.review(cx);
+        self.reunions.review(cx);
         if self.bottlenecks.is_due(cx.now) {
             self.warn_of_slow_receivers(cx);
         }

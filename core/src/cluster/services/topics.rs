@@ -26,6 +26,7 @@
 //! ```
 
 mod batching;
+mod doubts;
 mod draining;
 mod pacing;
 
@@ -38,6 +39,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use self::batching::{Batches, Candidate, OpenBatch};
+use self::doubts::{Lost, Unaware};
 use self::draining::Draining;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
@@ -91,6 +93,8 @@ pub(crate) struct TopicsService {
     /// The publishers whose frames were dropped because of the memory limit. A publisher is removed
     /// once the loss has been reported to the subscriptions.
     refused: BTreeSet<SocketPeer>,
+    unaware: Unaware,
+    lost: Lost,
     draining: Draining,
     /// The subscribers that were lagging when the node left.
     pub(super) unflushed: Vec<Member>,
@@ -113,6 +117,8 @@ impl TopicsService {
             bottlenecks,
             fitness: Fitness::default(),
             refused: BTreeSet::new(),
+            unaware: Unaware::default(),
+            lost: Lost::default(),
             draining: Draining::default(),
             unflushed,
         }
@@ -393,6 +399,9 @@ impl TopicsService {
             if let Message::Ack { .. } = message {
                 self.fit_window(cx, from);
             }
+            if let Some(doubt) = self.unaware.on_message(from, &message) {
+                self.request(cx, doubt);
+            }
             if self.refused.contains(&from)
                 && let Some(lost) = self.machine().lost_before(from, &message)
             {
@@ -569,6 +578,7 @@ impl TopicsService {
     /// Handles the protocol's pending notices. If one of them is the result of the local `Request`
     /// just made, returns that notice.
     fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
+        self.unaware.observe(&self.protocol.machine);
         let mut reply = None;
         while let Some(notice) = self.protocol.host.poll_notice() {
             match notice {
@@ -615,6 +625,7 @@ impl Service for TopicsService {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
+        self.lost.on_member(cx.lifecycle, change);
         self.update_member(cx, change.id);
     }
 
@@ -626,12 +637,18 @@ impl Service for TopicsService {
         for id in
             Vec::from_iter(self.machine().members().filter(|id| is_gone(id) && *id != view.id()))
         {
+            self.unaware.forget(id);
             self.request(cx, Request::Forget(id));
         }
         view.ids().for_each(|id| self.update_member(cx, id));
     }
 
     fn review(&mut self, cx: &mut Cx<'_>) {
+        for doubt in self.lost.review(cx.lifecycle) {
+            if self.machine().subscriptions() > 0 {
+                self.request(cx, doubt);
+            }
+        }
         if self.is_started && self.bottlenecks.is_due(cx.now) {
             self.warn_of_slow_subscribers(cx);
         }

@@ -21,6 +21,8 @@ pub(crate) struct Separations {
     seen: u64,
     /// When each other member was last live. An entry is dropped after `long`.
     absent: BTreeMap<SocketPeer, u64>,
+    /// The members that were back from a long separation at the last call of `see`.
+    pub(crate) returned: Vec<SocketPeer>,
     /// How many members have returned from a long separation.
     pub(crate) count: u64,
 }
@@ -30,12 +32,21 @@ impl Separations {
     /// allow for the time needed to detect the failure and to catch up.
     pub(super) fn new(me: SocketPeer, offered: Duration) -> Self {
         let long = (offered - offered / 10).as_millis() as u64;
-        Self { me, long, live: Arc::default(), seen: 0, absent: BTreeMap::new(), count: 0 }
+        Self {
+            me,
+            long,
+            live: Arc::default(),
+            seen: 0,
+            absent: BTreeMap::new(),
+            returned: Vec::new(),
+            count: 0,
+        }
     }
 
     /// Records the members that are live now. Returns those that are back from a long separation.
     /// Only time during which both the member and this node were running counts as separation.
     pub(super) fn see(&mut self, live: &Arc<[SocketPeer]>, now: u64) -> Vec<SocketPeer> {
+        self.returned.clear();
         let is_long_ago = |time: u64| now.saturating_sub(time) >= self.long;
         let before = mem::replace(&mut self.live, Arc::clone(live));
         let seen = mem::replace(&mut self.seen, now);
@@ -46,15 +57,14 @@ impl Separations {
             }
             self.absent.extend(before.iter().filter(|it| **it != self.me).map(|it| (*it, seen)));
         }
-        let mut returned = Vec::new();
         for &peer in live.iter().filter(|peer| **peer != self.me) {
             let both_run_since = peer.epoch().max(self.me.epoch()).0;
             if self.absent.remove(&peer).is_none() && is_long_ago(both_run_since) {
-                returned.push(peer);
+                self.returned.push(peer);
             }
         }
-        self.count += returned.len() as u64;
-        returned
+        self.count += self.returned.len() as u64;
+        self.returned.clone()
     }
 }
 

@@ -53,6 +53,21 @@ pub enum Message {
     Relayed(Box<Relayed>),
 }
 
+impl Message {
+    /// The version of the receiver's table that the sender has at least.
+    pub(crate) fn known_version(&self) -> u64 {
+        match self {
+            Self::Ask { known, .. } | Self::Ack { known, .. } => *known,
+            Self::Publication(it) => it.head.version,
+            Self::Lost { gaps, .. } => {
+                let counted = gaps.iter().filter(|it| **it != Gap::UNMATCHED);
+                counted.map(|it| it.version).max().unwrap_or(0)
+            }
+            _ => 0,
+        }
+    }
+}
+
 /// An application message, or a batch of them, on one *link*: from one publisher to one subscriber.
 /// Each link has its own sequence numbers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

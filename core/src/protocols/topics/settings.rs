@@ -183,6 +183,9 @@ pub enum Request<P> {
     /// subscriptions began.
     #[doc(hidden)]
     MetOnJoining(P),
+    /// Reports a gap of unknown size from a member to the subscriptions whose ids exceed `after`, up to `until`.
+    #[doc(hidden)]
+    Doubt { member: P, after: u64, until: u64 },
 }
 
 /// What the application learns.
@@ -249,13 +252,15 @@ pub enum Delivery<P> {
         /// The topic of the missed messages. If it is `None`, the messages may have been for
         /// another subscription.
         ///
-        /// The topic is unknown in four cases:
+        /// The topic is unknown in these cases:
         ///
         /// - Messages of more than 1,024 topics were missed at once.
         /// - The messages exceeded a memory limit.
         /// - Either node had dropped the other from its member list.
         /// - The publisher had published before it learned of the subscription, which is older than
         ///   the first contact of the two nodes. The subscription may then have missed nothing.
+        /// - The member has learned of the subscription late, or has gone during an outage of this
+        ///   node. It may never have published.
         topic: Option<Subject>,
         /// The number of missed messages, or 0 if it is unknown.
         count: u64,

@@ -8,6 +8,7 @@
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::mem;
+use core::ops::RangeInclusive;
 
 use bytes::Bytes;
 
@@ -33,6 +34,22 @@ impl<P: Peer> Topics<P> {
     #[must_use]
     pub fn is_established(&self, id: SubscriptionId) -> bool {
         self.links.values().all(|link| link.confirmed >= id.0 || link.is_stalled)
+    }
+
+    /// The version of this node's table.
+    pub(crate) fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// The version up to which all subscriptions are established.
+    pub(crate) fn established(&self) -> u64 {
+        let awaited = self.links.values().filter(|link| !link.is_stalled);
+        awaited.map(|link| link.confirmed).fold(self.version, u64::min)
+    }
+
+    /// Each member, with the version of this node's table that it has acknowledged.
+    pub(crate) fn confirmations(&self) -> impl Iterator<Item = (P, u64)> {
+        self.links.iter().map(|(member, link)| (*member, link.confirmed))
     }
 
     /// Whether a member has acknowledged a subscription.
@@ -249,6 +266,16 @@ impl<P: Peer> Topics<P> {
         version: u64,
         entry: &Deliveries<P>,
     ) -> bool {
+        self.deliver_to(context, 0..=version, entry)
+    }
+
+    /// As [`deliver`](Self::deliver), for the subscriptions with these ids.
+    pub(super) fn deliver_to(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        ids: RangeInclusive<u64>,
+        entry: &Deliveries<P>,
+    ) -> bool {
         let mut is_wanted = false;
         let mut has_fitted = true;
         let from = entry.all.from();
@@ -256,7 +283,9 @@ impl<P: Peer> Topics<P> {
         let settings = &self.settings;
         let arrival = pool.next_arrival(entry.size());
         let mut queue = |&id: &SubscriptionId| {
-            let Some(inbox) = self.inboxes.get_mut(&id).filter(|_| id.0 <= version) else { return };
+            let Some(inbox) = self.inboxes.get_mut(&id).filter(|_| ids.contains(&id.0)) else {
+                return;
+            };
             if inbox.is_empty() {
                 context.notify(Notice::Readable(id));
             }

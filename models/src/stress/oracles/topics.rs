@@ -18,7 +18,7 @@ use rumormill_core::subject::{Pattern, Subject};
 pub(crate) use self::publishing::check_overflow;
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
-use crate::stress::scenario::{Reader, TOPICS, Topic};
+use crate::stress::scenario::{Action, Reader, TOPICS, Topic};
 use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::{Pid, Pids, Process, State};
 use crate::stress::violation::{Failure, Verdict, ensure};
@@ -112,6 +112,22 @@ fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
 /// Whether no member has ever been unreachable, locked out, or in another cluster.
 fn is_sound(cluster: &Cluster<'_>) -> bool {
     cluster.unreachable_until.is_zero() && !cluster.may_lock_out && !cluster.audiences.is_split
+}
+
+/// Whether a node can have taken itself for cut off.
+fn has_had_fault(cluster: &Cluster<'_>) -> bool {
+    let is_fault = |it: &Action| {
+        matches!(
+            it,
+            Action::Crash
+                | Action::WriteAndExit { .. }
+                | Action::Network(..)
+                | Action::Pause(_)
+                | Action::SetClock(_)
+        )
+    };
+    let mut steps = cluster.scenario.steps.iter();
+    !is_sound(cluster) || steps.any(|it| it.at <= cluster.now && is_fault(&it.action))
 }
 
 /// The processes that a process lists as live.
@@ -248,16 +264,21 @@ impl TopicOracle {
 
     /// Checks a gap without a topic. It needs a publisher that has published before, and that the
     /// subscriber has met late, or has forgotten. Without an outage, a publisher must wait for the
-    /// subscriptions of the members that it knows.
+    /// subscriptions of the members that it knows. Any member may cause such a gap if it was unaware of
+    /// the subscription, or has gone after a fault.
     fn check_unknown_gap(&mut self, cluster: &Cluster<'_>, index: usize, from: Pid) -> Verdict {
         let it = &self.subscriptions[index];
         let may_have_missed = |audience: &Pids| !audience.contains(&it.pid) || !is_sound(cluster);
         let audience = self.first_audiences.get(&from);
         let has_met_late = !it.acquainted.contains(&from) && audience.is_some_and(may_have_missed);
         let was_forgotten = audience.is_some() && !self.are_linked([it.pid, from]);
+        let was_unaware = it.unaware.contains(&from);
+        let has_gone =
+            cluster.processes[from].state != State::Running || !cluster.lists(it.pid, from);
+        let is_lost = has_gone && has_had_fault(cluster);
         let [name, publisher] = [it.pid, from].map(|pid| &cluster.processes[pid].name);
         ensure!(
-            has_met_late || was_forgotten,
+            has_met_late || was_forgotten || was_unaware || is_lost,
             Topics,
             "{name} reports a gap of {publisher} without its topic"
         );

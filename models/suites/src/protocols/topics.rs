@@ -157,6 +157,7 @@ fn case<X: Protocol<ModelPeer>>(
         | Resubscribe
         | Read
         | Step::Vanish
+        | Step::Doubt
         | Step::Meet { peer: PUBLISHER, .. }
         | Step::Report(Report::Working) => (SUBSCRIBER, step),
         _ => (PUBLISHER, step),

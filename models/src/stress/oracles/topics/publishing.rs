@@ -71,8 +71,7 @@ impl TopicOracle {
     ///   member.
     ///
     /// If `index` is given, also records which subscriptions must get or report all messages from
-    /// that index on. These include the subscriptions of which the publisher does not know, unless
-    /// they have named it as unaware.
+    /// that index on. These include the subscriptions of which the publisher does not know.
     fn owe(
         &mut self,
         cluster: &Cluster<'_>,
@@ -96,9 +95,7 @@ impl TopicOracle {
             }
             let is_linked = !forgotten.contains(&it.pid) && !forgotten.contains(&publisher);
             stream.is_known = is_linked && (stream.is_known || is_listed() || is_aware());
-            if stream.is_known || !it.unaware.contains(&publisher) {
-                stream.first_owed = stream.first_owed.or(index);
-            }
+            stream.first_owed = stream.first_owed.or(index);
             owed.extend(stream.is_known.then_some(it.pid));
         }
         owed

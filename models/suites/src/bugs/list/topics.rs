@@ -172,6 +172,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "_ = link",
     },
     Bug {
+        name: "doubts_the_older_subscriptions",
+        thought: "a gap concerns all subscriptions up to a version",
+        file: TOPICS,
+        right: "after + 1..=until",
+        wrong: "after..=until",
+    },
+    Bug {
         name: "numbers_a_new_link_from_zero",
         thought: "a link is new to both of its nodes",
         file: TOPICS,

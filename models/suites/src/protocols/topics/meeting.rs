@@ -4,9 +4,9 @@ use rumormill_core::{Neighborhood, Protocol};
 use rumormill_models::ModelPeer;
 use rumormill_models::world::{Fault, Scheduler};
 
-use super::properties::{REPORTED, UNALARMED};
+use super::properties::{DOUBTED, REPORTED, UNALARMED};
 use super::user::{Machine, Step};
-use super::{PUBLISHER, SUBSCRIBER, Seeded, World, case, publish, settings, subscribe};
+use super::{PUBLISHER, SUBSCRIBER, Seeded, World, case, publish, settings, settled, subscribe};
 use crate::Suite;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -14,7 +14,10 @@ pub(super) fn suites() -> Vec<Suite> {
                            time among two messages, and one message between them is lost";
     let joining_about = "topics: a node subscribes before and after it joins a publisher that has \
                          published already; in lockstep";
+    let doubted_about = "topics: one of three subscriptions is in doubt, before or after a message";
     vec![
+        Suite::new("topics-doubted-2", doubted_about, doubted::<Machine>)
+            .with_bugs(doubted::<Seeded>, &[("doubts_the_older_subscriptions", DOUBTED)]),
         Suite::new("topics-strangers-2", strangers_about, strangers::<Machine>).with_bugs(
             strangers::<Seeded>,
             &[
@@ -49,6 +52,11 @@ fn joining<X: Protocol<ModelPeer>>() -> World<X> {
     case.setting.first_requests.extend(history.into_iter().map(|step| (PUBLISHER, step)));
     case.setting.scheduler = Scheduler::Lockstep;
     case
+}
+
+fn doubted<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = [publish(["a"]), vec![Step::Doubt]].concat();
+    settled(case(settings(), (vec![subscribe("a"); 3], later), &[DOUBTED]))
 }
 
 fn meet(peer: ModelPeer) -> Step {

@@ -39,6 +39,7 @@ pub(super) const REPORTED: &str =
     "a subscription reports the messages of a publisher that has not known of it";
 pub(super) const UNALARMED: &str =
     "a subscription that begins after its node has met the publisher reports no gap";
+pub(super) const DOUBTED: &str = "a doubt is reported only to the subscriptions that it concerns";
 pub(super) const PATIENT: &str =
     "a publisher waits for a subscriber to which the transport is still delivering";
 pub(super) const PAUSED: &str =
@@ -175,6 +176,11 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
         }),
         Property::new(UNALARMED, PropertyKind::Always, |at: &At<'_, X>| {
             subscriptions(at).iter().flat_map(|it| &it.yielded).all(|(_, index)| index.is_some())
+        }),
+        // Assumes that only the second subscription is in doubt.
+        Property::new(DOUBTED, PropertyKind::Always, |at: &At<'_, X>| {
+            let has_gap = |it: &Subscription| it.yielded.iter().any(|(_, index)| index.is_none());
+            subscriptions(at).iter().enumerate().all(|(place, it)| place == 1 || !has_gap(it))
         }),
         // Assumes a window of one message.
         Property::new(PATIENT, PropertyKind::Always, |at: &At<'_, X>| {

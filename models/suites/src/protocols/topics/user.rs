@@ -16,7 +16,7 @@ use rumormill_core::unstable::fanout::{Rank, Zone};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
-use super::SUBSCRIBER;
+use super::{PUBLISHER, SUBSCRIBER};
 use crate::framework::scripted::Script;
 
 pub(super) type Machine = Topics<ModelPeer>;
@@ -71,6 +71,8 @@ pub(super) enum Step {
         peer: ModelPeer,
         is_joining: bool,
     },
+    /// The subscriber finds that the publisher has learned late of the second subscription.
+    Doubt,
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -176,6 +178,7 @@ impl Script for User {
                 self.subscriptions[0].reads = true;
                 self.subscriptions[0].id.map(Request::Read).into_iter().collect()
             }
+            Step::Doubt => vec![Request::Doubt { member: PUBLISHER, after: 1, until: 2 }],
             Step::Learn => vec![Request::Learn],
             Step::Relays(peer) => vec![Request::Relays(peer, Zone::default())],
             Step::Demote(peer) => {
