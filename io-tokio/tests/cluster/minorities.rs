@@ -78,7 +78,7 @@ async fn partial_seeds_lower_the_floor_only_for_members_that_have_left() -> Resu
 
 /// The retention is 7,200 probe intervals.
 fn hurried(builder: ClusterBuilder) -> ClusterBuilder {
-    builder.probe_interval(millis(100))
+    builder.config(config(|it| it.probe_interval = Some(millis(100))))
 }
 
 #[tokio::test(start_paused = true)]

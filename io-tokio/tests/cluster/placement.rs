@@ -370,7 +370,7 @@ async fn a_holder_refuses_calls_while_most_participants_have_failed() -> Result 
     ] {
         let network = MemoryNetwork::new(1);
         let [a, b, c] = servers(&network, options).await?;
-        let [key] = keys_of(&a)?;
+        let [key, _] = keys_of(&a)?;
         network.partition([a.address()], [b.address(), c.address()]);
         sleep(secs(30)).await;
         assert_eq!(logs(&a).call(&key, "x").await.err(), is_refused.then_some(CallError::NoHolder));
@@ -386,7 +386,7 @@ async fn a_holder_refuses_calls_while_most_participants_have_failed() -> Result 
 async fn a_holder_answers_beside_one_failed_participant_and_many_crashed_jobs() -> Result {
     let network = MemoryNetwork::new(1);
     let [a, b] = servers(&network, options()).await?;
-    let [key] = keys_of(&a)?;
+    let [key, _] = keys_of(&a)?;
     for _ in 0..3 {
         node(&network).seed(a.address()).join().await?.abort().await;
     }

@@ -29,7 +29,7 @@ const SILENT_INTERVALS: u32 = 16;
 const UNANSWERED_INTERVALS: u32 = 3;
 
 /// The probe intervals between two replies if one probe is lost entirely.
-const SHORTEST_SILENCE: u32 = 2;
+const LOST_PROBE_INTERVALS: u32 = 2;
 
 /// The minimum time without replies before a node considers itself cut off, however short its probe
 /// interval. It allows for a busy host pausing the process.
@@ -180,7 +180,7 @@ impl Connectivity {
 
     fn is_silent(&self, view: &NodeView) -> bool {
         let is_probing = view.list().is_some() && !view.is_alone();
-        is_probing && view.now - self.heard >= view.config.probe_interval() * SHORTEST_SILENCE
+        is_probing && view.now - self.heard >= view.config.probe_interval() * LOST_PROBE_INTERVALS
     }
 
     pub(super) fn on_resumed(&mut self, now: Duration, pause: Duration) {
@@ -222,7 +222,7 @@ impl LifecycleView<'_> {
     /// the only sign of an outage which is too short for a suspicion.
     pub(crate) fn has_had_silence(self) -> bool {
         let Self { view, connectivity, .. } = self;
-        let is_recent = |end| view.now - end < view.config.probe_interval() * SHORTEST_SILENCE;
+        let is_recent = |end| view.now - end < view.config.probe_interval() * LOST_PROBE_INTERVALS;
         connectivity.is_silent(view) || connectivity.silence_ended.is_some_and(is_recent)
     }
 

@@ -76,7 +76,7 @@ impl Generator {
     fn replaced_behind_partition(&mut self, begin: Duration) {
         let larger = self.two_sides();
         let end = self.replace_in_turn(begin, 1..larger);
-        self.partition(begin..end, larger);
+        self.cut_off_smaller_side(begin..end, larger);
     }
 
     /// Members leave the larger side of a partition, and some successors join it. The smaller side may then
@@ -92,7 +92,7 @@ impl Generator {
                 self.push(at, node, Action::Start { moves: true });
             }
         }
-        self.partition(begin..at, larger);
+        self.cut_off_smaller_side(begin..at, larger);
     }
 
     /// Chooses the size of the cluster, and returns the size of its larger side.
@@ -106,7 +106,11 @@ impl Generator {
     }
 
     /// Cuts off the nodes from `larger` on, for at least this time.
-    fn partition(&mut self, Range { start: begin, end }: Range<Duration>, larger: usize) {
+    fn cut_off_smaller_side(
+        &mut self,
+        Range { start: begin, end }: Range<Duration>,
+        larger: usize,
+    ) {
         let others = (larger + 1..self.scenario.nodes).collect();
         let length = end - begin + self.uniform_time(150_000);
         let partition = Fault::Partition { others, is_one_way: false };

@@ -56,8 +56,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "feeds_later_subscriptions",
         thought: "any subscription that matches wants the message",
         file: SUBSCRIBING,
-        right: "id.0 <= version",
-        wrong: "true",
+        right: "0..=version",
+        wrong: "version.min(0)..=u64::MAX",
     },
     Bug {
         name: "matches_any_prefix",
