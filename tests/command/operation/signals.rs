@@ -128,7 +128,8 @@ fn a_node_ends_with_its_terminal_and_writes_its_recording() {
     let trace = folder("closed-terminal").join("node.trace");
     let (mut keys, end) = open().expect("a pseudo-terminal");
     let node = for_terminal(env!("CARGO_BIN_EXE_rumormill"));
-    let node = node.args(["run", "--record"]).arg(&trace);
+    // Alone by design, the node owes the line to nobody, whether or not it reads it before the hang-up.
+    let node = node.args(["run", "--expected-size=1", "--record"]).arg(&trace);
     let mut node = node.spawn(end).expect("a node");
     let screen = std::os::fd::AsFd::as_fd(&keys).try_clone_to_owned().expect("another handle");
     let mut screen = Lines::of(fs::File::from(screen));
@@ -138,7 +139,7 @@ fn a_node_ends_with_its_terminal_and_writes_its_recording() {
     keys.write_all(b"a line\n").expect("the terminal is open");
     drop(keys);
     let status = node.wait().expect("a process of ours");
-    assert_eq!((status.code(), status.signal()), (Some(1), None), "no other node has the line");
+    assert_eq!((status.code(), status.signal()), (Some(0), None));
     assert!(trace.exists());
 }
 
