@@ -186,8 +186,8 @@ impl Endpoint {
     /// stall timeout.
     ///
     /// Once a subscription is established, every matching publication is either delivered or
-    /// reported as missed. The exception is a silent publisher that is still
-    /// [unaware](Self::unaware_of) of the subscription.
+    /// reported as missed. A silent publisher may still be [unaware](Self::unaware_of) of the subscription.
+    /// Its gap is reported when it has learned of the subscription.
     #[must_use]
     pub fn is_established(&self, id: SubscriptionId) -> bool {
         !self.lifecycle_view().is_unjoined() && self.services.topics.machine().is_established(id)

@@ -399,6 +399,8 @@ impl TopicsService {
             if let Message::Ack { .. } = message {
                 self.fit_window(cx, from);
             }
+            // The node may have joined since the protocol's last step.
+            self.unaware.observe(cx.lifecycle, &self.protocol.machine);
             if let Some(doubt) = self.unaware.on_message(from, &message) {
                 self.request(cx, doubt);
             }
@@ -578,7 +580,7 @@ impl TopicsService {
     /// Handles the protocol's pending notices. If one of them is the result of the local `Request`
     /// just made, returns that notice.
     fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
-        self.unaware.observe(&self.protocol.machine);
+        self.unaware.observe(cx.lifecycle, &self.protocol.machine);
         let mut reply = None;
         while let Some(notice) = self.protocol.host.poll_notice() {
             match notice {

@@ -5,15 +5,15 @@
 //! - A publisher reports the losses of an outage once it reaches the subscriber again. A member that has
 //!   gone by then is *lost* together with that report.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::ops::Range;
 use core::time::Duration;
 
 use crate::SocketPeer;
-use crate::cluster::MemberState;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::MemberChange;
+use crate::cluster::{MAX_MEMBERS, MemberState};
 use crate::protocols::membership::Notice;
 use crate::protocols::topics::{Message, Request, Topics};
 
@@ -24,18 +24,24 @@ const NOTICING_INTERVALS: u32 = 10;
 /// and the others have returned.
 const SETTLING_INTERVALS: u32 = 30;
 
+/// The most unaware members that are remembered after they were forgotten: one whole member list.
+const MAX_FORGOTTEN: usize = MAX_MEMBERS as usize;
+
 #[derive(Default)]
 pub(super) struct Unaware {
     /// The version of this node's table up to which all subscriptions have been established.
     established: u64,
     /// For each unaware member, the version that it has, and the version that was established without it.
     members: BTreeMap<SocketPeer, Range<u64>>,
+    /// The unaware members that have been dropped from the member list, the oldest first.
+    forgotten: VecDeque<SocketPeer>,
 }
 
 impl Unaware {
-    /// Notes the subscriptions that have just become established.
-    pub(super) fn observe(&mut self, machine: &Topics<SocketPeer>) {
-        if self.established == machine.version() || machine.established() <= self.established {
+    /// Notes the subscriptions that have just become established. None does before the node has joined.
+    pub(super) fn observe(&mut self, lifecycle: LifecycleView<'_>, machine: &Topics<SocketPeer>) {
+        let is_waiting = self.established < machine.version();
+        if !is_waiting || lifecycle.is_unjoined() || machine.established() <= self.established {
             return;
         }
         let before = self.established;
@@ -58,12 +64,22 @@ impl Unaware {
         unknown.start = until;
         if unknown.is_empty() {
             self.members.remove(&from);
+            self.forgotten.retain(|it| *it != from);
         }
         (after < until).then_some(Request::Doubt { member: from, after, until })
     }
 
+    /// Keeps the latest forgotten members, since one that was only cut off returns.
     pub(super) fn forget(&mut self, member: SocketPeer) {
-        self.members.remove(&member);
+        if !self.members.contains_key(&member) || self.forgotten.contains(&member) {
+            return;
+        }
+        self.forgotten.push_back(member);
+        if self.forgotten.len() > MAX_FORGOTTEN
+            && let Some(oldest) = self.forgotten.pop_front()
+        {
+            self.members.remove(&oldest);
+        }
     }
 }
 
