@@ -336,10 +336,11 @@ async fn a_node_that_leaves_flushes_its_publications_or_warns() -> Result {
     .await;
 
     c.leave().await?;
-    assert_eq!(
-        (next(&mut subscription).await, subscription.next().await),
-        ("n1 a: 2".into(), None)
-    );
+    assert_eq!(next(&mut subscription).await, "n1 a: 2");
+    // The subscriber has had an outage, so it may report the members that have gone.
+    while let Some(last) = subscription.next().await {
+        assert!(matches!(last, Delivery::Missed { topic: None, .. }), "{last:?}");
+    }
     assert_eq!(c.publish("a", "").await, Err(ServiceError::Closed));
     Ok(())
 }

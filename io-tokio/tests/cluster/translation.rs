@@ -308,7 +308,8 @@ fn a_node_that_advertises_the_address_of_its_only_seed_is_no_cluster_of_one() {
         let mut network = Network::new(&[(1, Router::Masquerade)], is_encrypted).with_members(1);
         network.start_as(1, address(0), Config::default());
         network.nodes.iter_mut().for_each(|node| node.check_address(network.now));
-        network.pass(secs(20));
+        // A lone founder confirms nothing for a minute.
+        network.pass(secs(70));
         let [owner, other] = &network.nodes[..] else { unreachable!() };
         assert_eq!((owner.readiness(), other.readiness()), (Ok(()), Err(NotReady::Unlisted)));
         assert_eq!(owner.check_members(&Requirement::default()), Ok(()));

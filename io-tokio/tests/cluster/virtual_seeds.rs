@@ -317,8 +317,8 @@ fn a_balancer_among_complete_seeds_is_not_counted_as_a_process() {
         }
         network.pass(secs(30));
         network.nodes.truncate(2);
-        // The last process has not started, so the two survivors are two of three.
-        let listed = [BALANCER, ipv4(0), ipv4(1), ipv4(9)];
+        // The two survivors are no majority, so they must be the whole list.
+        let listed = [BALANCER, ipv4(0), ipv4(1)];
         for _ in 0..60 {
             network.pass(secs(1));
             for node in &mut network.nodes {

@@ -42,7 +42,9 @@ fn the_system_time_shows_that_the_host_of_all_nodes_was_suspended() {
 #[test]
 fn a_short_pause_or_one_of_a_lone_node_delays_nothing() {
     for (count, pause) in [(3, 3000), (1, 60_000)] {
-        let mut nodes = Nodes::new(count, &Config::default());
+        let mut config = Config::default();
+        config.expected_size = Some(count as u32);
+        let mut nodes = Nodes::new(count, &config);
         nodes.wait(4000 * MS);
         nodes.now += pause * MS;
         assert_eq!(recipients(&mut nodes, 0), Ok(count as u32));
@@ -53,17 +55,17 @@ fn a_short_pause_or_one_of_a_lone_node_delays_nothing() {
 fn a_pause_that_outlasts_the_retention_brings_no_departed_member_back() {
     let mut config = Config::default();
     config.probe_interval = Some(100 * MS);
-    let mut nodes = Nodes::new(6, &config);
+    let mut nodes = Nodes::new(8, &config);
     nodes.suspended = vec![2, 3, 5];
     nodes.all[4].leave_within(nodes.now, 1000 * MS);
     nodes.wait(750_000 * MS);
-    assert_eq!(nodes.all[0].members().len(), 2);
+    assert_eq!(nodes.all[0].members().len(), 4);
 
     nodes.suspended = vec![5];
     nodes.wait(10_000 * MS);
-    assert_eq!([0, 1].map(|index| nodes.all[index].members().len()), [4; 2]);
-    assert_eq!([0, 1, 2, 3].map(|index| recipients(&mut nodes, index)), [Ok(4); 4]);
+    assert_eq!([0, 1].map(|index| nodes.all[index].members().len()), [6; 2]);
+    assert_eq!([0, 1, 2, 3].map(|index| recipients(&mut nodes, index)), [Ok(6); 4]);
     nodes.suspended.clear();
     nodes.wait(10_000 * MS);
-    assert_eq!([0, 2, 5].map(|index| recipients(&mut nodes, index)), [Ok(5); 3]);
+    assert_eq!([0, 2, 5].map(|index| recipients(&mut nodes, index)), [Ok(7); 3]);
 }

@@ -1,5 +1,7 @@
 //! Members that have left do not count towards a majority, even after their records have expired.
 
+use rumormill_tokio::cluster::MemberState;
+
 use super::*;
 use crate::support::{config, secs};
 
@@ -19,12 +21,12 @@ async fn start(network: &MemoryNetwork, size: u32) -> Result<Vec<Cluster>> {
     Ok(nodes)
 }
 
-/// Checks that the freshness does not change until `node` has dropped all records but two.
+/// Checks that the freshness does not change until `node` has dropped the records of all members that have left.
 async fn check_expiry(node: &Cluster, is_fresh: bool) {
     sleep(MINUTE).await;
     for _ in 0..10_000 {
         assert_eq!(node.freshness().is_ok(), is_fresh, "{:?}", node.members());
-        if node.members().len() == 2 {
+        if node.members().iter().all(|it| it.state() != MemberState::Left) {
             return assert!(
                 timeout(MINUTE, node.freshness_changed(node.freshness())).await.is_err()
             );
