@@ -8,7 +8,7 @@
 //! use rumormill::{Cluster, agent};
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let cluster = Cluster::builder().seed("seed.example:7101").join().await?;
+//! let cluster = Cluster::builder().key_file("group.key").seed("seed.example:7101").join().await?;
 //! # #[cfg(unix)]
 //! agent::serve_control_socket(&cluster)?;
 //! agent::serve_http(&cluster, "127.0.0.1:8080").await?;
@@ -40,9 +40,9 @@ pub use control::socket::{connect_control_socket, local_nodes};
 pub use control::{
     ControlSocket, serve_control_socket, serve_control_socket_in, socket::SocketError,
 };
-pub use http::guard::{InvalidToken, Token};
 pub use http::metrics::{METRICS_CONTENT_TYPE, render_metrics};
 pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_http};
+pub use http::tokens::{InvalidToken, Token, Tokens};
 #[doc(hidden)]
 pub use service::DROPPED_LOG_LINES;
 #[cfg(unix)]

@@ -137,7 +137,7 @@
 //! # #[cfg(feature = "node")]
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 //! // Its neighbours are the members that host the same name and version.
-//! let node = rumormill::Cluster::builder().protocol("newest", 1, Newest(0));
+//! let node = rumormill::Cluster::builder().key_file("group.key").protocol("newest", 1, Newest(0));
 //! let cluster = node.seed("seed.example:7101").join().await?;
 //! cluster.protocol::<Newest>("newest")?.request(7).await?;
 //! # Ok(())

@@ -57,5 +57,6 @@ pub use system::epoch_now;
 #[doc(hidden)]
 pub use self::{
     log::warn_of_missing_key,
+    net::bind::is_on_network,
     text::{NotText, decode_text},
 };

@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use rumormill_core::SocketPeer;
 use rumormill_core::keys::KeyRing;
 
+use crate::net::bind::is_on_network;
+
 /// The log target of a node's task.
 pub(crate) const TARGET: &str = "rumormill_tokio::driver";
 
@@ -25,29 +27,6 @@ pub fn warn_of_missing_key(address: SocketAddr) {
             target: WARNINGS,
             "this node listens on {address} without a key, so any host that reaches it can read and forge messages; \
              start all nodes of the cluster with the same key"
-        );
-    }
-}
-
-/// Whether other hosts can reach the address.
-fn is_on_network(address: SocketAddr) -> bool {
-    !address.ip().to_canonical().is_loopback()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_addresses_of_the_loopback_are_not_on_a_network() {
-        let is_on_network = |text: &str| is_on_network(text.parse().expect("an address"));
-        assert!(
-            ["127.0.0.1:7", "[::1]:7", "[::ffff:127.0.0.2]:7"].iter().all(|at| !is_on_network(at))
-        );
-        assert!(
-            ["0.0.0.0:7", "[::]:7", "192.0.2.1:7", "[fe80::1]:7"]
-                .iter()
-                .all(|at| is_on_network(at))
         );
     }
 }

@@ -6,7 +6,7 @@ mod conditions;
 mod connection;
 mod dispatch;
 mod exchange;
-pub(super) mod guard;
+mod guard;
 #[cfg(feature = "tls")]
 mod https;
 mod map;
@@ -21,4 +21,5 @@ mod reachability;
 mod response;
 mod routes;
 pub(super) mod server;
+pub(super) mod tokens;
 mod updates;

@@ -64,6 +64,8 @@ pub(super) type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::r
 #[derive(Clone)]
 pub(super) struct Service {
     pub(super) cluster: Cluster,
+    /// Whether the node has a key or certificates. Only a restart can change that.
+    pub(super) has_key: bool,
     /// The certificate of the server.
     #[cfg(feature = "tls")]
     pub(super) https: Option<cluster::tls::ServerCertificate>,
@@ -92,6 +94,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Service {
     pub(super) fn new(cluster: &Cluster) -> Self {
         Self {
+            has_key: cluster.is_encrypted() || cluster.key_ring().is_some(),
             cluster: cluster.weak_clone(),
             #[cfg(feature = "tls")]
             https: None,

@@ -1,6 +1,7 @@
 //! The subcommands that query, watch and operate a running node, and the harness for their tests.
 
 mod application;
+mod choices;
 mod confirmations;
 mod encryption;
 mod endless;

@@ -27,10 +27,11 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     piped(command)
 }
 
-/// Pipes the standard streams of any command, and clears the variables for the log, the key and
-/// systemd.
+/// Pipes the standard streams of any command, and clears the variables for the log, the key, the
+/// risky choices and systemd.
 pub(crate) fn piped(mut command: Command) -> Command {
     command.env_remove("RUMORMILL_LOG").env_remove("RUMORMILL_KEY").env_remove("NOTIFY_SOCKET");
+    command.env_remove("RUMORMILL_INSECURE").env_remove("RUMORMILL_IN_MEMORY");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

@@ -18,6 +18,8 @@ PATIENCE = 90
 """The seconds after which a condition that does not hold fails its test."""
 
 NUMBERS = count()
+CHOICES = ("RUMORMILL_INSECURE=true", "RUMORMILL_IN_MEMORY=true")
+"""The upgrade step of the changelog, which 0.1.7 ignores."""
 
 
 def until(condition: Callable[[], object], what: str) -> None:
@@ -46,7 +48,7 @@ class Host:
         subprocess.run(["ip", "netns", "add", self.name], check=True)
         cleanup.callback(subprocess.run, ["ip", "netns", "del", self.name], check=True)
         sockets = f"RUMORMILL_SOCKETS={self.folder}/sockets"
-        self.inside = ["ip", "netns", "exec", self.name, "env", sockets]
+        self.inside = ["ip", "netns", "exec", self.name, "env", sockets, *CHOICES]
         (self.folder / "log").touch()
         self.shell("ip link set lo up")
 

@@ -1,5 +1,6 @@
 //! Why a node has not started or joined.
 
+use std::net::IpAddr;
 use std::{fmt, io};
 
 use rumormill_core::cluster::{NotReady, StartError};
@@ -18,6 +19,13 @@ pub enum JoinError {
     /// The key file cannot be used.
     #[error(transparent)]
     KeyFile(#[from] KeyFileError),
+    /// Other hosts can reach this address, and the node has no key, no certificates, and is not
+    /// [`insecure`](super::ClusterBuilder::insecure).
+    #[error(
+        "other hosts can reach {0}, and the node has no key; create one with `rumormill keygen group.key`, and give it \
+         to all nodes with `key_file`. To let any host read and change the cluster's data instead, call `insecure`"
+    )]
+    NoKey(IpAddr),
     /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -22,6 +22,9 @@ pub struct Config {
     /// The frames of this node must also have it as their source address, since other nodes identify the sender
     /// by it.
     pub advertise: Option<SocketAddr>,
+    /// Lets the node run without [keys](super::Bound::with_keys) on an address that other hosts can reach. Any such
+    /// host can then read and forge its messages.
+    pub insecure: bool,
     /// The name of the cluster. Frames of other clusters are refused.
     pub label: Label,
     /// The epoch of this process: greater than that of all earlier processes at the same address, and not
@@ -65,6 +68,7 @@ impl Config {
         Self {
             bind,
             advertise: None,
+            insecure: false,
             label: Label::default(),
             epoch: epoch_now(),
             tick: Duration::from_millis(1),

@@ -13,7 +13,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::notice_queue::NoticeQueue;
 use super::task::{Channels, Task};
 use super::{Config, Handle, Notices};
-use crate::net::bind::{SpawnError, bind_error};
+use crate::net::bind::{SpawnError, bind_error, is_on_network};
 use crate::net::udp::Udp;
 use crate::system::random;
 
@@ -25,7 +25,8 @@ use crate::system::random;
 /// If the request queue is full, callers wait. If the notice queue is full, further notices
 /// are dropped and counted.
 ///
-/// [`Bound::with_keys`] adds encryption, and `docs/appendix/drivers.md` has an example.
+/// A node that other hosts can reach needs [`Bound::with_keys`], or [`Config::insecure`]. `docs/appendix/drivers.md` has
+/// an example with keys.
 ///
 /// Await it within a tokio runtime that has its I/O and time drivers enabled.
 ///
@@ -100,7 +101,8 @@ impl Bound {
     /// Starts the node.
     ///
     /// # Errors
-    /// When the state machine was built for another identity than [`peer`](Self::peer).
+    /// When the state machine was built for another identity than [`peer`](Self::peer), or when other hosts can reach
+    /// a node that has neither [keys](Self::with_keys) nor [`Config::insecure`].
     pub fn spawn<X: Protocol<SocketPeer>>(
         self,
         node: Node<SocketPeer, X>,
@@ -111,6 +113,9 @@ impl Bound {
         let Self { config, keys, udp, peer, runtime } = self;
         if node.me() != peer {
             return Err(SpawnError::Identity { machine: node.me(), bound: peer });
+        }
+        if is_on_network(config.bind) && keys.is_none() && !config.insecure {
+            return Err(SpawnError::NoKey { address: config.bind });
         }
         let (requests, request_queue) = mpsc::channel(queue(config.requests));
         let (commands, command_queue) = mpsc::channel(queue(config.requests));

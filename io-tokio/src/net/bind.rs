@@ -1,4 +1,4 @@
-//! The errors of binding a socket and starting a node on it.
+//! What prevents binding a socket, and starting a node on it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -66,6 +66,15 @@ pub enum SpawnError {
         /// The address by which other nodes would reach it.
         advertised: SocketAddr,
     },
+    /// Other hosts can reach the node, and it has neither keys nor [`insecure`](crate::driver::Config::insecure).
+    #[error(
+        "other hosts can reach {address}, and the node has no key; create one with `rumormill keygen`, and give it to \
+         all nodes with `Bound::with_keys`. To let any host read and forge messages instead, set `Config::insecure`"
+    )]
+    NoKey {
+        /// The bind address.
+        address: SocketAddr,
+    },
     /// The state machine was built for another identity.
     #[error("the machine was built for {machine}, but the socket is {bound}; build it for {bound}")]
     Identity {
@@ -82,5 +91,29 @@ pub(crate) fn bind_error(address: SocketAddr, source: io::Error) -> SpawnError {
         io::ErrorKind::AddrNotAvailable => SpawnError::NotHere { address },
         io::ErrorKind::PermissionDenied => SpawnError::NotPermitted { address },
         _ => SpawnError::Socket { address, source },
+    }
+}
+
+/// Whether other hosts can reach the address.
+#[must_use]
+pub fn is_on_network(address: SocketAddr) -> bool {
+    !address.ip().to_canonical().is_loopback()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_addresses_of_the_loopback_are_not_on_a_network() {
+        let is_on_network = |text: &str| is_on_network(text.parse().expect("an address"));
+        assert!(
+            ["127.0.0.1:7", "[::1]:7", "[::ffff:127.0.0.2]:7"].iter().all(|at| !is_on_network(at))
+        );
+        assert!(
+            ["0.0.0.0:7", "[::]:7", "192.0.2.1:7", "[fe80::1]:7"]
+                .iter()
+                .all(|at| is_on_network(at))
+        );
     }
 }

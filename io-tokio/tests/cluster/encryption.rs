@@ -1,8 +1,8 @@
 //! Encryption is turned on in a running cluster.
 
 use rumormill_tokio::cluster::{
-    Cluster, ClusterBuilder, Encryption, Event, ForwardSecrecy, MemoryNetwork, Outcome, Preset,
-    RotationError,
+    Cluster, ClusterBuilder, Encryption, Event, ForwardSecrecy, JoinError, MemoryNetwork, Outcome,
+    Preset, RotationError,
 };
 use rumormill_tokio::{Key, KeyRing};
 use tokio::time::sleep;
@@ -154,4 +154,20 @@ async fn key_exchanges_at_the_longest_round_trip_get_no_member_declared_failed()
         assert!(!matches!(event, Event::Failed(_)), "{event:?}");
     }
     assert_all_confirm(&nodes).await
+}
+
+#[tokio::test]
+async fn a_node_that_other_hosts_can_reach_needs_a_key_or_must_be_insecure() -> Result {
+    let folder = tempfile::tempdir()?;
+    let data = folder.path().join("data");
+    let node = Cluster::builder().bind("0.0.0.0:0").advertise("127.0.0.1");
+    assert!(matches!(node.validate(), Err(JoinError::NoKey(_))));
+    let refused = node.clone().data_dir(&data).start().await;
+    assert!(matches!(refused, Err(JoinError::NoKey(_))), "{refused:?}");
+    assert!(!data.exists(), "a refused start leaves nothing behind");
+
+    assert!(!node.clone().insecure().start().await?.is_encrypted());
+    assert!(node.clone().keys(Key::generate()).start().await?.is_encrypted());
+    assert!(node.insecure().keys(Key::generate()).start().await?.is_encrypted());
+    Ok(())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 use rumormill_core::{Epoch, Neighborhood, Node, SocketPeer};
 use rumormill_tokio::driver::{Bound, Config};
-use rumormill_tokio::{SpawnError, epoch_now};
+use rumormill_tokio::{Key, KeyRing, SpawnError, epoch_now};
 use tokio::time::sleep;
 
 use crate::parrot::Parrot;
@@ -59,6 +59,20 @@ async fn a_node_that_listens_on_all_addresses_must_advertise_one() {
     assert_eq!(bound.peer(), SocketPeer::new(address("192.0.2.1:7000"), EPOCH));
 }
 
+#[tokio::test]
+async fn a_node_that_other_hosts_can_reach_needs_keys_or_must_be_insecure() {
+    let advertise = Some(address("127.0.0.1:7000"));
+    let spawn = async |insecure, keys: Option<KeyRing>| {
+        let config = Config { bind: address("0.0.0.0:0"), advertise, insecure, ..config() };
+        let bound = Bound::bind(config).await?.with_keys(keys)?;
+        let node = lonely_gossip(bound.peer());
+        bound.spawn(node).map(drop)
+    };
+    assert!(matches!(spawn(false, None).await, Err(SpawnError::NoKey { .. })));
+    assert!(spawn(true, None).await.is_ok());
+    assert!(spawn(false, Some(KeyRing::new(Key::generate()))).await.is_ok());
+}
+
 /// The node's answers come from the address that its host prefers.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs the address 127.0.0.2")]
@@ -67,7 +81,7 @@ async fn a_node_on_all_addresses_is_reached_by_each_of_them() {
     let bind = free.expect("a free port");
     let advertise = Some(([127, 0, 0, 1], bind.port()).into());
     let node = |config, seed| start(config, move |me| member(me, seed));
-    let first = node(Config { bind, advertise, ..config() }, None).await;
+    let first = node(Config { bind, advertise, insecure: true, ..config() }, None).await;
     let other = SocketPeer::contact(([127, 0, 0, 2], bind.port()).into());
     let second = node(config(), Some(other)).await;
     while second.look(|node| node.neighborhood.peers().to_vec()).await != Ok(vec![first.peer()]) {
@@ -115,7 +129,7 @@ async fn a_node_on_a_wildcard_address_sends_from_the_address_that_it_advertises(
 
     for bind in ["0.0.0.0:0", "[::]:0"] {
         let (bind, advertise) = (bind.parse().expect("an address"), ([127, 0, 0, 2], 7).into());
-        let config = Config { bind, advertise: Some(advertise), ..config() };
+        let config = Config { bind, advertise: Some(advertise), insecure: true, ..config() };
         let node = spawn(config, lonely_gossip).await.expect("it starts");
         let to = (advertise.ip(), node.local_address().port()).into();
         let hello = plain_sessions(label()).connect(SocketPeer::contact(to)).expect("a hello");

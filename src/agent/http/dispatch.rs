@@ -49,7 +49,7 @@ pub(super) async fn respond(
     };
     let access = route.access(&head.method);
     let allowed = route.methods();
-    let grant = match guard.check(&head, access) {
+    let grant = match guard.check(&head, access, service.has_key) {
         Ok(grant) => grant,
         Err(refusal) => {
             count_refused();

@@ -4,16 +4,13 @@
 //!   rebinding attacks through a browser. An HTTP/1.0 request may omit the header: browsers always
 //!   send it, so such a request is not from a browser.
 //! - Cross-site requests are rejected, except for following a link to the status page.
-//! - Requests that change state always need the *token*, the server's shared secret. Health probes
-//!   never need it.
-//! - Reads need the token unless the server is *open*. A server is open if it is bound to a
-//!   loopback address and its options do not require the token.
+//! - Health probes never need a token. Requests that change state always need the full token.
+//! - If the server has a token, everything else needs one of its tokens.
+//! - A server without a token is bound to a loopback address. It serves the metrics. It serves the other reads only
+//!   if the node has no key and no certificates, since any local user could then join the cluster anyway.
 
-use std::fmt;
 use std::future::pending;
-use std::mem;
 use std::net::IpAddr;
-use std::str::FromStr;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -21,13 +18,10 @@ use hyper::header::{AUTHORIZATION, CONNECTION, HOST, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use hyper::{StatusCode, Version};
-use subtle::ConstantTimeEq;
 use tokio::sync::watch;
 
+use super::tokens::{Role, Tokens};
 use crate::agent::service::throttle::Throttle;
-
-/// The minimum length of a token. A random token of this length is infeasible to guess.
-const SHORTEST: usize = 16;
 
 /// The maximum length of a host name in DNS. The log truncates longer names.
 const LONGEST_NAME: usize = 253;
@@ -39,34 +33,34 @@ const FORWARDING: [&str; 6] =
 /// The access policy of a server.
 #[derive(Debug)]
 pub(super) struct Guard {
-    token: watch::Sender<Option<Token>>,
-    /// Whether reads need no token.
-    is_open: bool,
+    tokens: watch::Sender<Tokens>,
     /// Additional host names of the server.
     names: Vec<String>,
     proxy_warnings: Throttle,
     host_warnings: Throttle,
 }
 
-/// Proof that a request has passed the access check. If the request needed the token, this watches
-/// the token, and is revoked when the token is replaced. Otherwise it holds `None`, and is never
-/// revoked.
+/// Proof that a request has passed the access check. It is revoked when new tokens change the role of
+/// its client. The grant of a health probe holds `None`, and is never revoked.
 #[derive(Clone, Default)]
-pub(super) struct Grant(Option<watch::Receiver<Option<Token>>>);
+pub(super) struct Grant(Option<Admitted>);
 
-/// The bearer token of an HTTP server.
-///
-/// It is parsed from at least 16 printable ASCII characters, ignoring surrounding whitespace, and is never printed.
 #[derive(Clone)]
-pub struct Token(Vec<u8>);
+struct Admitted {
+    tokens: watch::Receiver<Tokens>,
+    secret: Vec<u8>,
+    role: Role,
+}
 
-/// The error for a string that is not a valid [`Token`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error(
-    "a token needs at least {SHORTEST} printable characters without spaces; create one with `openssl rand -hex 32`"
-)]
-#[non_exhaustive]
-pub struct InvalidToken;
+/// The content of an `Authorization` header.
+#[derive(Default)]
+struct Credentials {
+    /// Empty if the header is missing or malformed.
+    secret: Vec<u8>,
+    /// Basic credentials grant only read access, because browsers attach them automatically, even to
+    /// cross-site requests.
+    is_password: bool,
+}
 
 /// The kind of access that a request needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,6 +69,8 @@ pub(super) enum Access {
     Probe,
     /// The static status page, which contains no data.
     Page,
+    /// The metrics, which contain none of the users' data.
+    Metrics,
     /// The state of the node or the cluster, or the messages of topics.
     Read,
     /// A change of state.
@@ -96,7 +92,12 @@ pub(super) enum Refusal {
     Token,
     #[error("a password does not permit changes; use \"Authorization: Bearer TOKEN\"")]
     Password,
-    #[error("the node has no token; start it with --http-token-file FILE")]
+    #[error("this token permits only reads; use the token of --http-token-file")]
+    ReadOnly,
+    #[error(
+        "this request needs a token, and the node has none; create one with `(umask 077; openssl rand -hex 32 > token)`, \
+         and start the node with --http-token-file token"
+    )]
     NoToken,
 }
 
@@ -105,7 +106,7 @@ impl Refusal {
         match self {
             Self::InvalidHost => StatusCode::BAD_REQUEST,
             Self::Host => StatusCode::MISDIRECTED_REQUEST,
-            Self::Site | Self::NoToken => StatusCode::FORBIDDEN,
+            Self::Site | Self::ReadOnly | Self::NoToken => StatusCode::FORBIDDEN,
             Self::Token | Self::Password => StatusCode::UNAUTHORIZED,
         }
     }
@@ -123,27 +124,47 @@ impl Access {
 }
 
 impl Guard {
-    pub(super) fn new(is_open: bool, names: &[String]) -> Self {
+    pub(super) fn new(names: &[String]) -> Self {
         let names = names.iter().map(|name| canonical(name)).collect();
         Self {
-            token: watch::Sender::new(None),
-            is_open,
+            tokens: watch::Sender::default(),
             names,
             proxy_warnings: Throttle::default(),
             host_warnings: Throttle::default(),
         }
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.is_open
+    /// Returns the previous tokens.
+    pub(super) fn set_tokens(&self, tokens: Tokens) -> Tokens {
+        self.tokens.send_replace(tokens)
     }
 
-    /// Returns whether the token has changed.
-    pub(super) fn set_token(&self, token: Option<Token>) -> bool {
-        self.token.send_if_modified(|known| mem::replace(known, token) != *known)
+    /// `has_key` says whether the node has a key or certificates.
+    pub(super) fn check(
+        &self,
+        head: &Parts,
+        access: Access,
+        has_key: bool,
+    ) -> Result<Grant, Refusal> {
+        self.check_site(head, access)?;
+        if access == Access::Probe {
+            return Ok(Grant::default());
+        }
+        let Credentials { secret, is_password } = Credentials::of(head);
+        let role = self.tokens.borrow().role(&secret);
+        match (role, access) {
+            (Role::Stranger, _) => return Err(Refusal::Token),
+            (Role::Reader, Access::Change) => return Err(Refusal::ReadOnly),
+            (Role::Writer, Access::Change) if is_password => return Err(Refusal::Password),
+            (Role::Reader | Role::Writer, _) | (Role::Anybody, Access::Metrics) => {}
+            (Role::Anybody, Access::Page | Access::Read) if !has_key => self.warn_of_proxy(head),
+            (Role::Anybody, _) => return Err(Refusal::NoToken),
+        }
+        Ok(Grant(Some(Admitted { tokens: self.tokens.subscribe(), secret, role })))
     }
 
-    pub(super) fn check(&self, head: &Parts, access: Access) -> Result<Grant, Refusal> {
+    /// Refuses the requests that another web site can make a browser send.
+    fn check_site(&self, head: &Parts, access: Access) -> Result<(), Refusal> {
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
         let host = authority(head)?;
         if let Some(name) = host.as_ref().map(Authority::host).filter(|name| !self.knows(name)) {
@@ -167,19 +188,15 @@ impl Guard {
         {
             return Err(Refusal::Site);
         }
-        let by_token = || self.check_token(header(AUTHORIZATION.as_str()), access);
-        match access {
-            Access::Probe => Ok(Grant::default()),
-            Access::Page | Access::Read if self.is_open => {
-                if seems_forwarded(head) && by_token().is_err() && self.proxy_warnings.allows() {
-                    tracing::warn!(
-                        "a request that seems to come through a proxy has read without the token, so all clients of \
-                         that proxy can read the map and the topics; start the node with --http-require-token"
-                    );
-                }
-                Ok(Grant::default())
-            }
-            _ => by_token(),
+        Ok(())
+    }
+
+    fn warn_of_proxy(&self, head: &Parts) {
+        if seems_forwarded(head) && self.proxy_warnings.allows() {
+            tracing::warn!(
+                "a request seems to come through a proxy, and the node has no token, so all clients of that proxy can \
+                 read the map and the topics; start the node with --http-token-file"
+            );
         }
     }
 
@@ -188,37 +205,32 @@ impl Guard {
         let address = host.trim_start_matches('[').trim_end_matches(']');
         address.parse::<IpAddr>().is_ok() || host == "localhost" || self.names.contains(&host)
     }
+}
 
-    /// Checks the `Authorization` header `given` against the token. Basic credentials grant only
-    /// read access, because browsers attach them automatically, even to cross-site requests.
-    fn check_token(&self, given: Option<&str>, access: Access) -> Result<Grant, Refusal> {
-        let token = self.token.borrow();
-        let token = token.as_ref().ok_or(Refusal::NoToken)?;
-        let (scheme, value) =
-            given.and_then(|given| given.split_once(' ')).ok_or(Refusal::Token)?;
-        let is_password = scheme.eq_ignore_ascii_case("basic");
-        let is_right = if is_password {
-            let both = BASE64_STANDARD.decode(value.trim()).unwrap_or_default();
-            let colon = both.iter().position(|&byte| byte == b':');
-            colon.is_some_and(|colon| token.is(&both[colon + 1..]))
-        } else {
-            scheme.eq_ignore_ascii_case("bearer") && token.is(value.trim().as_bytes())
-        };
-        match is_right {
-            false => Err(Refusal::Token),
-            true if is_password && access == Access::Change => Err(Refusal::Password),
-            // `token` still holds the read lock here. No replacement can therefore slip in between
-            // the check above and this subscription.
-            true => Ok(Grant(Some(self.token.subscribe()))),
+impl Credentials {
+    fn of(head: &Parts) -> Self {
+        let header = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+        match header.and_then(|it| it.split_once(' ')) {
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
+                Self { secret: token.trim().into(), is_password: false }
+            }
+            Some((scheme, encoded)) if scheme.eq_ignore_ascii_case("basic") => {
+                let decoded = BASE64_STANDARD.decode(encoded.trim()).unwrap_or_default();
+                let password = decoded.splitn(2, |&byte| byte == b':').nth(1);
+                Self { secret: password.unwrap_or_default().into(), is_password: true }
+            }
+            _ => Self::default(),
         }
     }
 }
 
 impl Grant {
-    /// Returns when the token is replaced or removed.
+    /// Returns when the grant is revoked.
     pub(super) async fn revoked(&mut self) {
         match &mut self.0 {
-            Some(token) => token.changed().await.unwrap_or_default(),
+            Some(Admitted { tokens, secret, role }) => {
+                _ = tokens.wait_for(|tokens| tokens.role(secret) != *role).await;
+            }
             None => pending().await,
         }
     }
@@ -250,63 +262,43 @@ fn canonical(name: &str) -> String {
     name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
 }
 
-impl FromStr for Token {
-    type Err = InvalidToken;
-
-    fn from_str(text: &str) -> Result<Self, InvalidToken> {
-        let token = text.trim();
-        let is_valid = token.len() >= SHORTEST && token.chars().all(|c| c.is_ascii_graphic());
-        is_valid.then(|| Self(token.into())).ok_or(InvalidToken)
-    }
-}
-
-impl fmt::Debug for Token {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Token")
-    }
-}
-
-impl Token {
-    fn is(&self, given: &[u8]) -> bool {
-        self.0.ct_eq(given).into()
-    }
-}
-
-impl PartialEq for Token {
-    fn eq(&self, other: &Self) -> bool {
-        self.is(&other.0)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use hyper::Request;
 
     use super::*;
+    use crate::agent::Token;
 
     const SECRET: &str = "0123456789abcdef";
+    const READER: &str = "fedcba9876543210";
 
-    fn guard(is_open: bool) -> Guard {
-        let guard = Guard::new(is_open, &["node.example".into()]);
-        guard.set_token(Some(Token(SECRET.into())));
+    fn guard(has_tokens: bool) -> Guard {
+        let guard = Guard::new(&["node.example".into()]);
+        if has_tokens {
+            guard.set_tokens(Tokens { full: SECRET.parse().ok(), read: READER.parse().ok() });
+        }
         guard
     }
 
-    fn check(guard: &Guard, access: Access, headers: &[(&str, &str)]) -> Result<(), Refusal> {
+    fn head(headers: &[(&str, &str)]) -> Parts {
         let mut request = Request::builder().uri("/");
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        guard.check(&request.body(()).expect("a request").into_parts().0, access).map(drop)
+        request.body(()).expect("a request").into_parts().0
+    }
+
+    fn check(guard: &Guard, access: Access, headers: &[(&str, &str)]) -> Result<(), Refusal> {
+        guard.check(&head(headers), access, false).map(drop)
     }
 
     proptest::proptest! {
         #[test]
         fn a_token_is_refused_or_works_in_a_header(text in "\\s?[ -~ü]{12,20}\\s?") {
             if let Ok(token) = text.parse::<Token>() {
-                assert!(token.0.len() >= SHORTEST && format!("{token:?}") == "Token");
-                let (guard, bearer) = (guard(true), format!("Bearer {}", text.trim()));
-                guard.set_token(Some(token));
+                assert!(text.trim().len() >= 16 && format!("{token:?}") == "Token");
+                let (guard, bearer) = (guard(false), format!("Bearer {}", text.trim()));
+                guard.set_tokens(Tokens { full: Some(token), read: None });
                 let headers = [("host", "localhost"), ("authorization", &bearer)];
                 assert_eq!(check(&guard, Access::Change, &headers), Ok(()));
             }
@@ -314,16 +306,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_forwarded_read_without_the_token_is_warned_of() {
+    fn only_a_forwarded_read_without_a_token_is_warned_of() {
         let (proxy, bearer) = (("x-forwarded-for", "192.0.2.1"), format!("Bearer {SECRET}"));
-        for (access, headers, warns) in [
-            (Access::Read, vec![proxy], true),
-            (Access::Read, vec![proxy, ("authorization", "Bearer wrong")], true),
-            (Access::Read, vec![proxy, ("authorization", &bearer)], false),
-            (Access::Read, vec![("connection", "close")], false),
-            (Access::Probe, vec![proxy], false),
+        for (has_tokens, access, headers, warns) in [
+            (false, Access::Read, vec![proxy], true),
+            (true, Access::Read, vec![proxy, ("authorization", &bearer)], false),
+            (false, Access::Read, vec![("connection", "close")], false),
+            (false, Access::Probe, vec![proxy], false),
         ] {
-            let (guard, headers) = (guard(true), [vec![("host", "localhost")], headers].concat());
+            let (guard, headers) =
+                (guard(has_tokens), [vec![("host", "localhost")], headers].concat());
             assert_eq!(check(&guard, access, &headers), Ok(()));
             assert_eq!(!guard.proxy_warnings.allows(), warns, "{headers:?}");
         }
@@ -331,7 +323,7 @@ mod tests {
 
     #[test]
     fn only_own_names_are_served() {
-        let guard = guard(true);
+        let guard = guard(false);
         for host in
             ["127.0.0.1:80", "[::1]:80", "[::1]", "10.0.0.1", "LocalHost:1", "Node.Example."]
         {
@@ -352,8 +344,8 @@ mod tests {
             let request = Request::builder().version(version).uri(url);
             let request =
                 headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
-            guard(true)
-                .check(&request.body(()).expect("a request").into_parts().0, Access::Read)
+            guard(false)
+                .check(&request.body(()).expect("a request").into_parts().0, Access::Read, false)
                 .map(drop)
         };
         let (old, new, own) = (Version::HTTP_10, Version::HTTP_11, ("host", "localhost"));
@@ -370,7 +362,7 @@ mod tests {
 
     #[test]
     fn other_sites_get_only_a_link_to_the_page() {
-        let guard = guard(true);
+        let guard = guard(false);
         let host = ("host", "127.0.0.1:80");
         let of = |access, headers: &[_]| check(&guard, access, &[&[host], headers].concat());
         assert_eq!(of(Access::Read, &[("origin", "http://127.0.0.1:80")]), Ok(()));
@@ -385,23 +377,35 @@ mod tests {
     }
 
     #[test]
-    fn changes_need_the_token_and_so_does_everything_beyond_this_computer() {
+    fn a_server_with_tokens_needs_one_for_all_but_the_probes() {
         let basic = |password: &str| format!("Basic {}", BASE64_STANDARD.encode(password));
-        let (bearer, password) = (format!("Bearer {SECRET}"), basic(&format!("any:{SECRET}")));
-        let with = |is_open, access, token: &str| {
-            check(&guard(is_open), access, &[("host", "10.0.0.1"), ("authorization", token)])
+        let with = |access, header: &str| {
+            check(&guard(true), access, &[("host", "localhost"), ("authorization", header)])
         };
-        assert_eq!(with(true, Access::Read, "none"), Ok(()));
-        assert_eq!(with(false, Access::Probe, "none"), Ok(()));
-        for (is_open, access) in
-            [(false, Access::Read), (false, Access::Page), (true, Access::Change)]
-        {
-            assert_eq!(with(is_open, access, &bearer), Ok(()));
+        let [writer, reader] = [SECRET, READER].map(|it| format!("Bearer {it}"));
+        let password = basic(&format!("any:{SECRET}"));
+        assert_eq!(with(Access::Probe, "none"), Ok(()));
+        for access in [Access::Page, Access::Metrics, Access::Read, Access::Change] {
+            assert_eq!(with(access, &writer), Ok(()));
             for wrong in ["", "none", "Bearer ", &SECRET[1..], &basic("any:"), &basic(SECRET)] {
-                assert_eq!(with(is_open, access, wrong), Err(Refusal::Token), "{wrong}");
+                assert_eq!(with(access, wrong), Err(Refusal::Token), "{wrong}");
             }
         }
-        assert_eq!(with(false, Access::Read, &password), Ok(()));
-        assert_eq!(with(true, Access::Change, &password), Err(Refusal::Password));
+        for access in [Access::Page, Access::Metrics, Access::Read] {
+            assert_eq!([with(access, &reader), with(access, &password)], [Ok(()); 2]);
+        }
+        assert_eq!(with(Access::Change, &reader), Err(Refusal::ReadOnly));
+        assert_eq!(with(Access::Change, &password), Err(Refusal::Password));
+    }
+
+    #[test]
+    fn a_node_with_a_key_and_no_token_serves_only_the_probes_and_the_metrics() {
+        let of =
+            |access| guard(false).check(&head(&[("host", "localhost")]), access, true).map(drop);
+        assert_eq!([Access::Probe, Access::Metrics].map(of), [Ok(()); 2]);
+        assert_eq!(
+            [Access::Page, Access::Read, Access::Change].map(of),
+            [Err(Refusal::NoToken); 3]
+        );
     }
 }

@@ -136,6 +136,7 @@ impl Route {
         match self {
             Self::Live | Self::Ready => Access::Probe,
             Self::Page => Access::Page,
+            Self::Metrics => Access::Metrics,
             Self::Key | Self::Reachability if matches!(*method, Method::GET | Method::HEAD) => {
                 Access::Read
             }

@@ -11,7 +11,8 @@ use tokio::sync::watch;
 
 use super::client::Client;
 use super::connection;
-use super::guard::{Guard, Token};
+use super::guard::Guard;
+use super::tokens::{Token, Tokens};
 use crate::Cluster;
 use crate::agent::service::Service;
 use crate::agent::service::accept::back_off;
@@ -34,7 +35,7 @@ const GRACE: Duration = Duration::from_millis(500);
 #[must_use]
 pub struct HttpOptions {
     address: String,
-    token: Option<Token>,
+    tokens: Tokens,
     requires_token: bool,
     hosts: Vec<String>,
     #[cfg(feature = "tls")]
@@ -57,6 +58,7 @@ pub struct HttpListener {
 pub struct HttpServer {
     address: SocketAddr,
     guard: Arc<Guard>,
+    requires_token: bool,
     slots: Slots,
     listening: watch::Sender<()>,
     #[cfg(feature = "tls")]
@@ -76,11 +78,16 @@ pub enum HttpError {
     /// The options [require a token](HttpOptions::require_token), and there is none.
     #[error("the server requires a token for all requests; set one")]
     TokenMissing,
+    /// The [read token](HttpOptions::read_token) equals the full token.
+    #[error("the read token equals the token that permits changes; create another one")]
+    EqualTokens,
 }
 
 /// Serves the status page, health probes, metrics, the members, messages, the map, topics, queries and statistics until the
-/// node stops. On a loopback address, any local user can read the map, broadcasts and topics, unless the options
-/// [require the token](HttpOptions::require_token).
+/// node stops.
+///
+/// Only a loopback address can be served without a [token](HttpOptions::token). Such a server offers the probes and the
+/// metrics. If the node has no key and no certificates, it also lets any local user read the map, broadcasts and topics.
 ///
 /// The process's limit of open files should be at least 5,824. With a lower limit, the server
 /// admits fewer clients.
@@ -99,7 +106,7 @@ impl HttpOptions {
     pub fn new(address: impl ToString) -> Self {
         Self {
             address: address.to_string(),
-            token: None,
+            tokens: Tokens::default(),
             requires_token: false,
             hosts: Vec::new(),
             #[cfg(feature = "tls")]
@@ -107,13 +114,20 @@ impl HttpOptions {
         }
     }
 
-    /// Sets the bearer token. Clients always need it to send messages, run queries or write. On an
-    /// address other than loopback, they also need it to read. Health probes never need it.
-    pub fn token(self, token: Token) -> Self {
-        Self { token: Some(token), ..self }
+    /// Sets the bearer token that permits everything. All requests but the health probes then need a token.
+    pub fn token(mut self, token: Token) -> Self {
+        self.tokens.full = Some(token);
+        self
     }
 
-    /// Requires the token for all requests but the probes, also on a loopback address. Use it behind a reverse proxy.
+    /// Sets a bearer token that permits only reads, such as for Prometheus. All requests but the health probes then
+    /// need a token.
+    pub fn read_token(mut self, token: Token) -> Self {
+        self.tokens.read = Some(token);
+        self
+    }
+
+    /// Refuses to serve without a token, also on a loopback address. Use it behind a reverse proxy.
     pub fn require_token(self) -> Self {
         Self { requires_token: true, ..self }
     }
@@ -140,12 +154,10 @@ impl HttpOptions {
         let listener = TcpListener::bind(&self.address).await.map_err(refused)?;
         SockRef::from(&listener).listen(BACKLOG).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
-        let is_open = address.ip().is_loopback() && !self.requires_token;
-        let guard = Guard::new(is_open, &self.hosts);
-        let server = HttpServer::new(address, guard);
+        let server = HttpServer::new(address, Guard::new(&self.hosts), self.requires_token);
         #[cfg(feature = "tls")]
         let server = HttpServer { certificate: self.certificate, ..server };
-        server.set_token(self.token)?;
+        server.set_tokens(self.tokens)?;
         Ok(HttpListener { listener, _listening: server.listening.subscribe(), server })
     }
 }
@@ -227,10 +239,11 @@ fn tune(stream: &TcpStream) -> io::Result<()> {
 }
 
 impl HttpServer {
-    fn new(address: SocketAddr, guard: Guard) -> Self {
+    fn new(address: SocketAddr, guard: Guard, requires_token: bool) -> Self {
         Self {
             address,
             guard: Arc::new(guard),
+            requires_token,
             slots: Slots::for_http(GRACE),
             listening: watch::Sender::new(()),
             #[cfg(feature = "tls")]
@@ -251,16 +264,20 @@ impl HttpServer {
         self.certificate.as_ref()
     }
 
-    /// Replaces or removes the token, and returns whether it has changed. A change ends all streams
-    /// and uploads that the old token authorised.
+    /// Replaces the tokens, and returns the previous ones. This ends the streams and uploads whose clients have lost
+    /// their access.
     ///
     /// # Errors
-    /// If `token` is `None` although reads need a token. The old token then stays in use.
-    pub fn set_token(&self, token: Option<Token>) -> Result<bool, HttpError> {
-        match token {
-            None if !self.address.ip().is_loopback() => Err(HttpError::TokenRequired(self.address)),
-            None if !self.guard.is_open() => Err(HttpError::TokenMissing),
-            token => Ok(self.guard.set_token(token)),
+    /// If the server needs a token and gets none, or if both tokens are equal. The old tokens then stay in use.
+    pub fn set_tokens(&self, tokens: Tokens) -> Result<Tokens, HttpError> {
+        if tokens.is_empty() && !self.address.ip().is_loopback() {
+            Err(HttpError::TokenRequired(self.address))
+        } else if tokens.is_empty() && self.requires_token {
+            Err(HttpError::TokenMissing)
+        } else if tokens.are_equal() {
+            Err(HttpError::EqualTokens)
+        } else {
+            Ok(self.guard.set_tokens(tokens))
         }
     }
 
@@ -300,11 +317,13 @@ mod tests {
 
     #[test]
     fn a_server_that_others_reach_keeps_its_token() -> Result<()> {
-        let server = HttpServer::new("192.0.2.1:80".parse()?, Guard::new(false, &[]));
-        let token: Token = "0123456789abcdef".parse()?;
-        assert!(server.set_token(Some(token.clone()))?);
-        assert!(matches!(server.set_token(None), Err(HttpError::TokenRequired(_))));
-        assert!(!server.set_token(Some(token))?);
+        let server = HttpServer::new("192.0.2.1:80".parse()?, Guard::new(&[]), false);
+        let reader = Tokens { full: None, read: Some("0123456789abcdef".parse()?) };
+        assert_eq!(server.set_tokens(reader.clone())?, Tokens::default());
+        assert!(matches!(server.set_tokens(Tokens::default()), Err(HttpError::TokenRequired(_))));
+        let equal = Tokens { full: reader.read.clone(), ..reader.clone() };
+        assert!(matches!(server.set_tokens(equal), Err(HttpError::EqualTokens)));
+        assert_eq!(server.set_tokens(reader.clone())?, reader);
         Ok(())
     }
 }

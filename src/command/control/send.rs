@@ -59,8 +59,7 @@ pub(crate) struct Arguments {
     /// With --via: the name of the cluster, at most 32 bytes [default: rumormill]
     #[arg(long, value_name = "NAME", requires = "via", conflicts_with = "node")]
     label: Option<String>,
-    /// With --via: the file with the keys of the cluster [default: the environment variable RUMORMILL_KEY, or
-    /// no encryption]
+    /// With --via: the file with the keys of the cluster [default: the environment variable RUMORMILL_KEY]
     #[arg(long, value_name = "FILE", requires = "via", conflicts_with = "node")]
     key_file: Option<PathBuf>,
     #[command(flatten)]

@@ -30,6 +30,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use rumormill::agent::Tokens;
 use rumormill::agent::handlers::Handlers;
 use rumormill::cluster::Cluster;
 use rumormill::cluster::map::StoreError;
@@ -43,6 +44,7 @@ use crate::command::support::signals::{Signals, force_exit_after_signal, set_map
 use crate::command::support::{logs, tags};
 use errors::Errors;
 use event_log::EventLog;
+use operation::Operation;
 use printer::Printer;
 use reloading::Reloading;
 pub(crate) use settings::Arguments;
@@ -89,9 +91,9 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         }
         share = Share::open(&settings) => errors.note(share),
     };
+    let tokens = errors.note(settings.operation.tokens());
     if arguments.check_config {
         errors.note(addresses::check(&settings).await);
-        errors.note(settings.operation.token());
         errors.conclude(()).map_err(naming_variables)?;
         check_data_dir(&settings).map_err(naming_variables)?;
         if !settings.is_encrypted() {
@@ -128,10 +130,12 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         has_lost_output: false,
         is_flushed: true,
     };
-    let mut moved = serve(&mut process, &settings, share, None).await?;
+    let mut moved = serve(&mut process, &settings, share, tokens, None).await?;
     while let Some(former) = moved {
         settings = addresses::settings_after_move(arguments, settings, &former);
-        moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(former)).await?;
+        let share = Share::open(&settings).await?;
+        let tokens = settings.operation.tokens()?;
+        moved = serve(&mut process, &settings, share, tokens, Some(former)).await?;
     }
     Ok(Outcome::of(process.is_flushed))
 }
@@ -158,11 +162,12 @@ async fn serve(
     Process { arguments, node, signals, reloading, lines, has_lost_output, is_flushed }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
+    tokens: Tokens,
     former: Option<Cluster>,
 ) -> Result<Option<Cluster>> {
     #[cfg(unix)]
     rumormill::agent::reserve_descriptors(settings.transport);
-    let http = settings.operation.bind_http().await?;
+    let http = settings.operation.bind_http(tokens).await?;
     let builder = former.into_iter().fold(settings.builder(), |it, node| it.successor_of(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
     let cluster = started.map_err(addresses::name_flag)?;
@@ -266,7 +271,8 @@ fn check_stored(cluster: &Cluster) -> Result<()> {
 fn check_record(settings: &Settings) -> Result<()> {
     let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
     let [tls, https] = &settings.private_keys;
-    let secrets = [tls, https, &settings.key_file, &settings.operation.http_token_file].map(real);
+    let Operation { http_token_file, http_read_token_file, .. } = &settings.operation;
+    let secrets = [tls, https, &settings.key_file, http_token_file, http_read_token_file].map(real);
     let record = real(&settings.record);
     ensure!(
         record.is_none() || !secrets.contains(&record),

@@ -56,7 +56,7 @@ pub(crate) struct Arguments {
     /// The name of the cluster, at most 32 bytes [default: rumormill]
     #[arg(long, value_name = "NAME")]
     label: Option<String>,
-    /// The file with the keys of the cluster [default: the environment variable RUMORMILL_KEY, or no encryption]
+    /// The file with the keys of the cluster [default: the environment variable RUMORMILL_KEY]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     #[command(flatten)]

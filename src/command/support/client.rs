@@ -1,9 +1,11 @@
 //! The node of `rumormill search` and `rumormill send --via`: a client, which is not counted as a member.
 
+use std::env;
 use std::path::Path;
 
 use anyhow::{Error, Result, anyhow};
-use clap::Args;
+use clap::builder::{BoolishValueParser, TypedValueParser};
+use clap::{Args, Command};
 use rumormill::agent::protocol::confirmation::TRUST;
 use rumormill::cluster::tls::Tls;
 use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed, Transport};
@@ -17,6 +19,9 @@ pub(crate) struct TransportFlags {
     /// With --via: the transport of the cluster [default: udp]
     #[arg(long, value_name = "PROTOCOL", value_parser = parse::transports(), requires = "via")]
     transport: Option<Transport>,
+    /// With --via: permit a cluster on other hosts that has no key [default: the environment variable RUMORMILL_INSECURE]
+    #[arg(long, requires = "via")]
+    insecure: bool,
     #[command(flatten)]
     tls: MutualTls,
 }
@@ -43,12 +48,29 @@ pub(crate) fn builder(
     if let Some(tls) = flags.tls.config(flags.transport)? {
         builder = builder.tls(Tls::load(tls.client_only())?);
     }
+    if flags.insecure || is_insecure_by_variable()? {
+        builder = builder.insecure();
+    }
     Ok(keys::load(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
+}
+
+/// Reads the variable of `--insecure` as the agent does.
+fn is_insecure_by_variable() -> Result<bool> {
+    let Some(value) = env::var_os("RUMORMILL_INSECURE") else { return Ok(false) };
+    let parsed = BoolishValueParser::new().parse_ref(&Command::new("client"), None, &value);
+    parsed.map_err(|_| {
+        anyhow!("cannot use RUMORMILL_INSECURE: {value:?} is invalid; give true or false")
+    })
 }
 
 /// Explains why a client could not join. If no seed has answered, calls `advice` with the list of
 /// seeds, to obtain a message that names the flags to check.
 pub(crate) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Error {
+    if let JoinError::NoKey(_) = error {
+        return anyhow!(
+            "the client has no key; give it the cluster's key with --key-file. If the cluster has none, add --insecure"
+        );
+    }
     let JoinError::NotJoined { seeds, reason, connection_error, .. } = error else {
         return error.into();
     };

@@ -65,8 +65,13 @@ pub(super) fn ask(site: &str, request: &str, headers: &str, body: &str) -> (u16,
     (code, head.into(), body.into())
 }
 
+/// The headers of a request with this token.
+pub(super) fn bearing(site: &str, token: &str) -> String {
+    format!("Host: {site}\r\nAuthorization: Bearer {token}\r\n")
+}
+
 pub(super) fn get(site: &str, path: &str) -> (u16, String, String) {
-    ask(site, &format!("GET {path}"), &format!("Host: {site}\r\n"), "")
+    ask(site, &format!("GET {path}"), &bearing(site, TOKEN), "")
 }
 
 #[test]
@@ -96,7 +101,7 @@ fn probes_status_and_page_are_served() {
 fn bad_http_requests_are_refused_and_the_node_runs_on() {
     let nodes = Nodes::of("bad-http");
     let (mut node, _, site) = server(&nodes, &[]);
-    let host = format!("Host: {site}\r\n");
+    let host = bearing(&site, TOKEN);
     let code = |request: &str, headers: &str| ask(&site, request, headers, "").0;
     assert_eq!(code("GET /nothing", &host), 404);
     assert_eq!(code("POST /status", &host), 405);
@@ -161,29 +166,69 @@ fn an_open_server_without_a_token_is_refused() {
     assert!(short.error().contains("the token in RUMORMILL_HTTP_TOKEN is invalid"), "{short:?}");
 }
 
+/// The routes that read, besides the metrics.
+const READS: &str = "/ /status /updates /members /kv /kv/a /watch /export /subscribe/a /stats/a /events /tags /gauges";
+
+/// Starts a node with HTTP on the loopback, and returns the address of its server.
+fn server_with(nodes: &Nodes, variables: &[(&str, &str)]) -> (Running, String) {
+    let mut command = nodes.command(&["run", "--http", "127.0.0.1:0", "--expected-size", "1"]);
+    command.envs(variables.iter().copied());
+    let mut node = Running::of(command);
+    let line = node.wait_for_stderr("serving http://");
+    let (_, site) = line.trim_end().split_once("http://").expect("an address");
+    (node, site.into())
+}
+
 #[test]
-fn a_required_token_guards_all_but_the_probes_on_the_loopback() {
+fn a_token_guards_all_but_the_probes_on_the_loopback() {
     let nodes = Nodes::of("required-token");
-    let (_node, _, site) = server(&nodes, &["--http-require-token", "--expected-size", "1"]);
-    for path in
-        "/ /metrics /status /updates /members /kv /kv/a /watch /export /subscribe/a /stats/a /events /tags /gauges"
-            .split(' ')
-    {
-        assert_eq!(get(&site, path).0, 401, "{path}");
+    let (_node, site) = server_with(&nodes, &[("RUMORMILL_HTTP_TOKEN", TOKEN)]);
+    for headers in [format!("Host: {site}\r\n"), bearing(&site, "wrong")] {
+        let code = |path| ask(&site, &format!("GET {path}"), &headers, "").0;
+        for path in READS.split(' ').chain(["/metrics"]) {
+            assert_eq!(code(path), 401, "{path}");
+        }
+        assert!(code("/live") == 200 && code("/ready") != 401);
     }
-    assert!(get(&site, "/live").0 == 200 && get(&site, "/ready").0 != 401);
-    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
-    assert_eq!(ask(&site, "GET /kv", &headers, "").0, 200);
+    assert_eq!(get(&site, "/kv").0, 200);
     let without = nodes.ask(&["run", "--http", "127.0.0.1:0", "--http-require-token"], "");
     assert!(without.error().contains("needs a token"), "{without:?}");
 }
 
 #[test]
-fn a_read_through_nginx_without_the_token_is_logged() {
-    let (mut node, _, site) = server(&Nodes::of("forwarded-read"), &[]);
+fn a_node_with_a_key_and_no_token_says_how_to_set_one() {
+    let key = "ab".repeat(32);
+    let (_node, site) = server_with(&Nodes::of("key-without-token"), &[("RUMORMILL_KEY", &key)]);
+    for path in READS.split(' ') {
+        let (code, _, advice) = get(&site, path);
+        assert!(code == 403 && advice.contains("--http-token-file"), "{path}: {code} {advice}");
+    }
+    assert_eq!([get(&site, "/live").0, get(&site, "/metrics").0], [200; 2]);
+}
+
+#[test]
+fn the_read_token_neither_writes_nor_runs_handlers() {
+    let nodes = Nodes::of("read-token");
+    let reader = TOKEN.replace('0', "1");
+    let tokens = [("RUMORMILL_HTTP_TOKEN", TOKEN), ("RUMORMILL_HTTP_READ_TOKEN", &reader)];
+    let (_node, site) = server_with(&nodes, &tokens);
+    let code = |request| ask(&site, request, &bearing(&site, &reader), "x").0;
+    assert_eq!(["GET /metrics", "GET /status"].map(code), [200; 2]);
+    let changes =
+        ["PUT /kv/a", "POST /query/a", "POST /publish/a", "GET /respond/a", "POST /messages"];
+    assert_eq!(changes.map(code), [403; 5]);
+
+    let mut equal = nodes.command(&["run", "--check-config"]);
+    equal.envs(tokens.map(|(variable, _)| (variable, TOKEN)));
+    assert!(Running::of(equal).finish().error().contains("create another one"));
+}
+
+#[test]
+fn a_read_through_nginx_without_a_token_is_logged() {
+    let (mut node, site) = server_with(&Nodes::of("forwarded-read"), &[]);
     let request = format!("GET /kv HTTP/1.0\r\nHost: {site}\r\nConnection: close\r\n\r\n");
     assert!(raw(&site, request.as_bytes()).starts_with("HTTP/1.0 200"));
-    node.wait_for_stderr("start the node with --http-require-token");
+    node.wait_for_stderr("start the node with --http-token-file");
 }
 
 #[test]

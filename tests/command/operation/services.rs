@@ -45,8 +45,8 @@ impl Nodes {
     }
 
     fn agent(&self, name: &str, settings: &str, flags: &[&str]) -> Agent<'_> {
-        let mut process =
-            self.start(&[&["run", "--config", &self.configure(name, settings)], flags].concat());
+        let run = ["run", "--insecure", "--config", &self.configure(name, settings)];
+        let mut process = self.start(&[&run, flags].concat());
         Agent { nodes: self, at: address(&mut process), process }
     }
 

@@ -211,7 +211,7 @@ fn settings_are_checked_without_a_start() {
     };
     let right = check("bind = \"127.0.0.1:7101\"\nhttp = \"127.0.0.1:8080\"\n");
     assert_eq!((right.code, &right.err[..]), (Some(0), "the settings are valid\n"));
-    let open = check("bind = \"192.0.2.1:7101\"\n");
+    let open = check("bind = \"192.0.2.1:7101\"\ninsecure = true\nin_memory = true\n");
     assert!(open.code == Some(0) && open.err.contains("without a key"), "{open:?}");
     let trace = file.with_file_name("none/a.trace");
     for (wrong, reason) in [

@@ -186,7 +186,8 @@ fn tls_counts_as_encryption_and_needs_all_its_settings() {
     site.pki.root("ca").issue("a", "ca");
     site.pki.run(r#"printf '[[handler]]\nquery="q"\ncommand=["true"]' > node.toml"#);
     let check = |more: &str| site.finish(&format!("run --check-config {more}"));
-    let (tls, open) = (flags("a"), "--config node.toml --bind 0.0.0.0:7101 --advertise 127.0.0.1");
+    let (tls, open) =
+        (flags("a"), "--config node.toml --in-memory --bind 0.0.0.0:7101 --advertise 127.0.0.1");
     let valid = check(&format!("{open} {tls} --forward-secrecy require --print"));
     assert!(valid.code == Some(0) && !valid.err.contains("without a key"), "{valid:?}");
     assert!(valid.out.contains("transport = \"tcp\""), "{valid:?}");

@@ -18,6 +18,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter, DuplexStream, duplex};
 use tokio::time::Instant;
 
 use super::*;
+use crate::agent::Tokens;
 use crate::agent::service::Result;
 use crate::agent::service::slots::Slots;
 use crate::cluster::{Cluster, MemoryNetwork};
@@ -39,6 +40,10 @@ async fn node() -> Result<Cluster> {
     Ok(cluster)
 }
 
+fn only(token: &str) -> Result<Tokens> {
+    Ok(Tokens { full: Some(token.parse()?), read: None })
+}
+
 struct Server {
     guard: Arc<Guard>,
     slots: Slots,
@@ -48,9 +53,9 @@ struct Server {
 }
 
 impl Server {
-    fn new(cluster: &Cluster, is_open: bool) -> Result<Self> {
-        let guard = Arc::new(Guard::new(is_open, &[]));
-        guard.set_token(Some(TOKEN.parse()?));
+    fn new(cluster: &Cluster) -> Result<Self> {
+        let guard = Arc::new(Guard::new(&[]));
+        guard.set_tokens(only(TOKEN)?);
         let slots = Slots::with_connections(Duration::ZERO, 1000);
         Ok(Self { guard, slots, service: Service::new(cluster), client: Client::new(CLIENT) })
     }
@@ -89,11 +94,11 @@ impl Server {
 }
 
 async fn connect(cluster: &Cluster) -> Result<DuplexStream> {
-    Ok(Server::new(cluster, true)?.connect().await)
+    Ok(Server::new(cluster)?.connect().await)
 }
 
 async fn begin(cluster: &Cluster, request: &str, length: usize) -> Result<DuplexStream> {
-    Server::new(cluster, true)?.begin(request, length).await
+    Server::new(cluster)?.begin(request, length).await
 }
 
 /// Sends a whole request, and closes the writing half.
@@ -176,7 +181,7 @@ async fn a_download_is_cut_off_only_if_it_stops() -> Result<()> {
 async fn a_download_that_stops_in_a_buffer_as_that_of_tls_is_cut_off() -> Result<()> {
     let cluster = node().await?;
     cluster.map().put("a", "x".repeat(2 * BUFFER)).await?;
-    let (server, (mut client, stream)) = (Server::new(&cluster, true)?, duplex(BUFFER));
+    let (server, (mut client, stream)) = (Server::new(&cluster)?, duplex(BUFFER));
     client.write_all(b"GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n").await?;
     let (stream, slot) =
         (BufWriter::with_capacity(4 * BUFFER, stream), server.slots.acquire().await);
@@ -282,8 +287,8 @@ async fn only_a_client_with_an_open_connection_waits_for_any_time() -> Result<()
 async fn an_abandoned_query_frees_its_slot() -> Result<()> {
     let cluster = node().await?;
     cluster.respond("never", |_| pending::<Result<&str>>())?;
-    let (guard, (mut client, stream)) = (Guard::new(true, &[]), duplex(BUFFER));
-    guard.set_token(Some(TOKEN.parse()?));
+    let (guard, (mut client, stream)) = (Guard::new(&[]), duplex(BUFFER));
+    guard.set_tokens(only(TOKEN)?);
     let (slot, service) = (Slots::new(Duration::ZERO).acquire().await, Service::new(&cluster));
     let head =
         format!("POST /query/never?within_ms=600000 HTTP/1.0\r\nAuthorization: Bearer {TOKEN}");
@@ -319,7 +324,7 @@ async fn a_reader_that_looks_idle_for_a_minute_misses_nothing() -> Result<()> {
 async fn stalled_readers_give_way_when_slots_are_scarce() -> Result<()> {
     let (cluster, long) = (node().await?, "x".repeat(2 * BUFFER));
     cluster.map().put("a", long.clone()).await?;
-    let (server, mut stalled) = (Server::new(&cluster, true)?, Vec::new());
+    let (server, mut stalled) = (Server::new(&cluster)?, Vec::new());
     for _ in 0..LANE {
         stalled.push(server.begin("GET /kv/a", 0).await?);
     }
@@ -341,7 +346,7 @@ async fn stalled_readers_give_way_when_slots_are_scarce() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn an_answered_request_frees_its_slot_before_its_client_closes() -> Result<()> {
     let cluster = node().await?;
-    let (server, mut open) = (Server::new(&cluster, true)?, Vec::new());
+    let (server, mut open) = (Server::new(&cluster)?, Vec::new());
     for _ in 0..300 {
         let mut client = server.begin("GET /kv", 0).await?;
         assert!(rest(&mut client).await?.starts_with("HTTP/1.0 200"), "{}", open.len());
@@ -354,13 +359,12 @@ async fn an_answered_request_frees_its_slot_before_its_client_closes() -> Result
 async fn a_stream_ends_with_the_token_that_it_has_needed() -> Result<()> {
     let (cluster, other) = (node().await?, "fedcba9876543210");
     for request in ["GET /watch", "GET /subscribe/a", "GET /updates", "GET /events"] {
-        for (is_open, token, ends) in
-            [(false, other, true), (false, TOKEN, false), (true, other, false)]
-        {
-            let server = Server::new(&cluster, is_open)?;
+        let with_reader = Tokens { read: Some(other.parse()?), ..only(TOKEN)? };
+        for (tokens, ends) in [(only(other)?, true), (only(TOKEN)?, false), (with_reader, false)] {
+            let server = Server::new(&cluster)?;
             let mut client = server.begin(request, 0).await?;
             client.read_u8().await?;
-            server.guard.set_token(Some(token.parse()?));
+            server.guard.set_tokens(tokens);
             assert_eq!(timeout(IDLE_TIMEOUT, rest(client)).await.is_ok(), ends, "{request}");
         }
     }
@@ -374,11 +378,11 @@ async fn a_new_token_stops_an_upload_but_not_the_answer_to_a_whole_request() -> 
         sleep(IDLE_TIMEOUT).await;
         Ok("late")
     })?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let query = server.begin("POST /query/slow?within_ms=60000", 0).await?;
     let mut upload = server.begin("PUT /kv/a", 2).await?;
     settle().await;
-    server.guard.set_token(None);
+    server.guard.set_tokens(Tokens::default());
     upload.write_all(b"on").await?;
     assert!(rest(upload).await?.starts_with("HTTP/1.0 403") && cluster.map().get("a").is_none());
     assert!(rest(query).await?.contains("late"));

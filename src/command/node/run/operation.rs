@@ -1,11 +1,11 @@
 //! The operational interfaces of a node: its log, its control socket, and HTTP.
 
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use anyhow::{Context, Result, bail};
-use rumormill::agent::{self, HttpListener, HttpOptions};
+use anyhow::{Context, Result, bail, ensure};
+use rumormill::agent::{self, HttpListener, HttpOptions, Token, Tokens};
 use rumormill::cluster::Seed;
 use rumormill::cluster::tls::ServerCertificate;
 use rumormill::node::check_secrecy;
@@ -15,8 +15,9 @@ use super::warnings;
 use crate::command::support::{logs, text};
 use crate::usage::without_keys;
 
-/// The environment variable with the token.
+/// The environment variables with the tokens.
 const TOKEN: &str = "RUMORMILL_HTTP_TOKEN";
+const READ_TOKEN: &str = "RUMORMILL_HTTP_READ_TOKEN";
 /// The maximum size of a token file in bytes.
 const LARGEST_FILE: u64 = 1 << 10;
 
@@ -26,6 +27,7 @@ pub(super) struct Operation {
     /// Where to serve HTTP.
     pub(super) http: Option<SocketAddr>,
     pub(super) http_token_file: Option<PathBuf>,
+    pub(super) http_read_token_file: Option<PathBuf>,
     pub(super) http_require_token: bool,
     /// Additional host names of the server.
     pub(super) http_host: Vec<String>,
@@ -53,11 +55,14 @@ impl Operation {
     }
 
     /// Binds the HTTP server, if one is configured.
-    pub(super) async fn bind_http(&self) -> Result<Option<HttpListener>> {
+    pub(super) async fn bind_http(&self, tokens: Tokens) -> Result<Option<HttpListener>> {
         let Some(address) = self.http else { return Ok(None) };
         let mut options = self.http_host.iter().fold(HttpOptions::new(address), HttpOptions::host);
-        if let Some(token) = self.token()? {
+        if let Some(token) = tokens.full {
             options = options.token(token);
+        }
+        if let Some(token) = tokens.read {
+            options = options.read_token(token);
         }
         if let Some(certificate) = &self.https {
             options = options.tls(certificate.clone());
@@ -68,35 +73,45 @@ impl Operation {
         Ok(Some(options.bind().await.context("--http")?))
     }
 
-    /// Reads the token from its file or from the environment.
-    pub(super) fn token(&self) -> Result<Option<agent::Token>> {
-        let (token, source) = if let Some(path) = &self.http_token_file {
-            let source = without_keys(&path.to_string_lossy());
-            check_secrecy(
-                path,
-                &fs::metadata(path).with_context(|| format!("cannot read {source}"))?,
-            )?;
-            (text::read(path, LARGEST_FILE)?, source)
-        } else if let Some(token) = env::var_os(TOKEN) {
-            (token.to_string_lossy().into(), TOKEN.into())
-        } else if self.http.is_some() && self.http_require_token {
-            bail!(
-                "--http-require-token needs a token; give one with --http-token-file FILE or in {TOKEN}"
-            );
-        } else if self.http.is_none_or(|address| address.ip().is_loopback()) {
-            return Ok(None);
-        } else {
-            bail!(
-                "other hosts can reach --http; give a token with --http-token-file FILE or in {TOKEN}, or serve at \
-                 127.0.0.1"
-            );
+    /// Reads the tokens, and checks that they suffice.
+    pub(super) fn tokens(&self) -> Result<Tokens> {
+        let tokens = Tokens {
+            full: read_token(self.http_token_file.as_deref(), TOKEN)?,
+            read: read_token(self.http_read_token_file.as_deref(), READ_TOKEN)?,
         };
-        token.parse().map(Some).with_context(|| format!("the token in {source} is invalid"))
+        ensure!(!tokens.are_equal(), "{} (--http-read-token-file)", agent::HttpError::EqualTokens);
+        let Some(address) = self.http.filter(|_| tokens == Tokens::default()) else {
+            return Ok(tokens);
+        };
+        ensure!(
+            !self.http_require_token,
+            "--http-require-token needs a token; give one with --http-token-file FILE or in {TOKEN}"
+        );
+        ensure!(
+            address.ip().is_loopback(),
+            "other hosts can reach --http; give a token with --http-token-file FILE or in {TOKEN}, or serve at \
+             127.0.0.1. `(umask 077; openssl rand -hex 32 > token)` creates such a file"
+        );
+        Ok(tokens)
     }
 
     fn usual_level(&self) -> LevelFilter {
         if self.log_format.is_some() { LevelFilter::INFO } else { LevelFilter::WARN }
     }
+}
+
+/// Reads a token from its file, or else from its environment variable.
+fn read_token(file: Option<&Path>, variable: &str) -> Result<Option<Token>> {
+    let (token, source) = if let Some(path) = file {
+        let source = without_keys(&path.to_string_lossy());
+        check_secrecy(path, &fs::metadata(path).with_context(|| format!("cannot read {source}"))?)?;
+        (text::read(path, LARGEST_FILE)?, source)
+    } else if let Some(token) = env::var_os(variable) {
+        (token.to_string_lossy().into(), variable.into())
+    } else {
+        return Ok(None);
+    };
+    token.parse().map(Some).with_context(|| format!("the token in {source} is invalid"))
 }
 
 /// Serves the control socket. A failure is only a warning, since the node works without it.

@@ -19,7 +19,7 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal as Known;
 use nix::unistd::tcgetpgrp;
 use rumormill::Cluster;
-use rumormill::agent::HttpServer;
+use rumormill::agent::{HttpServer, Tokens};
 use rumormill::cluster::ForwardSecrecy;
 use rumormill::node::{KeyId, KeyRing};
 use serde_json::{Map, Value};
@@ -35,8 +35,16 @@ use crate::command::support::output::{begin_shutdown, log_info, log_warn};
 use crate::command::support::tags::warn_of_lists;
 
 /// The settings that a running node can change.
-const CHANGEABLE: [&str; 7] =
-    ["encryption", "http_token_file", "join", "log_level", "name", "tag", "value"];
+const CHANGEABLE: [&str; 8] = [
+    "encryption",
+    "http_read_token_file",
+    "http_token_file",
+    "join",
+    "log_level",
+    "name",
+    "tag",
+    "value",
+];
 
 /// The settings that describe the node to other members.
 const IDENTITY: [&str; 3] = ["name", "tag", "value"];
@@ -146,13 +154,11 @@ impl<'a> Reloading<'a> {
     /// each reload. On error, no setting has changed.
     async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
         let arguments = self.arguments.clone();
-        let needs_token = http.is_some();
         let tls = cluster.tls().cloned();
-        let (mut given, mut overridden, token, settings) = read_in_thread(move || {
+        let (mut given, mut overridden, tokens, settings) = read_in_thread(move || {
             let given = arguments.given()?;
             let settings = Settings::of(&arguments, tls.as_ref())?;
-            let token = if needs_token { settings.operation.token()? } else { None };
-            Ok((given, arguments.overridden()?, token, settings))
+            Ok((given, arguments.overridden()?, settings.operation.tokens()?, settings))
         })
         .await?;
         // Check the seeds against the address in use, since a changed `bind` takes effect only
@@ -170,7 +176,7 @@ impl<'a> Reloading<'a> {
                 "the node requires forward secrecy, so --encryption changes only by a restart"
             );
         }
-        let has_other_token = http.map_or(Ok(false), |server| server.set_token(token))?;
+        let other_tokens = http.map_or(Ok(Vec::new()), |server| replace_tokens(server, tokens))?;
         // Replace the certificates. `tls` and `https` say whether a certificate has changed. They
         // are `None` if the feature is off in the old or the new settings, since switching it needs
         // a restart.
@@ -207,8 +213,10 @@ impl<'a> Reloading<'a> {
             let value = given.remove(name).unwrap_or(Value::Null);
             self.given.insert(name.clone(), value);
         }
-        if has_other_token && !changed.iter().any(|name| name == "http_token_file") {
-            changed.push("http_token_file".into());
+        for name in other_tokens {
+            if !changed.iter().any(|it| it == name) {
+                changed.push(name.into());
+            }
         }
         if [tls, https].contains(&Some(true)) {
             changed.push("the certificates".into());
@@ -241,6 +249,14 @@ impl<'a> Reloading<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns the names of the settings whose tokens have changed.
+fn replace_tokens(server: &HttpServer, tokens: Tokens) -> Result<Vec<&'static str>> {
+    let before = server.set_tokens(tokens.clone())?;
+    let full = (tokens.full != before.full).then_some("http_token_file");
+    let read = (tokens.read != before.read).then_some("http_read_token_file");
+    Ok(full.into_iter().chain(read).collect())
 }
 
 /// Handles an `error` from applying the settings `names`: removes them from `changed`, and logs a

@@ -1,6 +1,7 @@
 //! The settings of a node. They come from command-line flags, environment variables and the
 //! configuration file, in this order of precedence.
 
+mod choices;
 pub(super) mod effective;
 mod file;
 mod flags;
@@ -172,13 +173,15 @@ pub(super) fn report_ignored_variables() {
     }
 }
 
-/// Adds a hint to a validation error, listing the environment variables that are set. Errors refer
-/// to a setting by its flag, but the bad value may have come from one of these variables.
+/// Adds hints to a validation error, which list the environment variables that are set. Errors refer
+/// to a setting by its flag, but the cause may be the value of a variable, or its misspelt name.
 pub(super) fn naming_variables(error: Error) -> Error {
-    match variables::present().join(", ") {
-        names if names.is_empty() => error,
-        names => anyhow!("{error:#}\nalso check the variables that are set: {names}"),
-    }
+    let hints = [
+        ("also check the variables that are set", variables::present()),
+        ("these variables are not settings, and were ignored", variables::ignored()),
+    ];
+    let hints = hints.into_iter().filter(|(_, names)| !names.is_empty());
+    hints.fold(error, |error, (hint, names)| anyhow!("{error:#}\n{hint}: {}", names.join(", ")))
 }
 
 /// The settings of a node.
@@ -194,7 +197,11 @@ pub(super) struct Settings {
     pub(super) keys: Option<KeyRing>,
     /// Where a member stores its keys when they are changed.
     pub(super) key_file: Option<PathBuf>,
+    /// Whether the node may run without a key or certificates.
+    pub(super) insecure: bool,
     pub(super) data_dir: Option<PathBuf>,
+    /// Whether the node may run without a data directory.
+    pub(super) in_memory: bool,
     /// Whether the user has chosen the label.
     pub(super) has_label: bool,
     /// The flags that were given, but have no effect.
@@ -247,6 +254,9 @@ impl Settings {
         if let Some(path) = &self.key_file {
             builder = builder.key_file(path);
         }
+        if self.insecure {
+            builder = builder.insecure();
+        }
         if let Some(directory) = &self.data_dir {
             builder = builder.data_dir(directory);
         }
@@ -287,7 +297,9 @@ impl Settings {
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
         let advertise = flags.advertise.clone().or(file.advertise);
         let seeds = join.iter().map(|seed| seed.check(bind).map_err(Into::into));
-        for checked in seeds.chain([addressed(bind, advertise.as_deref()).validate()]) {
+        // `choices` reports a missing key, with the flags of the command.
+        let addresses = addressed(bind, advertise.as_deref()).insecure().validate();
+        for checked in seeds.chain([addresses]) {
             // Reword the library's advice so that it names the `--bind` flag.
             errors
                 .note(checked.map_err(|it| anyhow!(it.to_string().replace(" bind ", " --bind "))));
@@ -335,18 +347,7 @@ impl Settings {
                 "--forward-secrecy require needs a key, and --encryption require"
             )));
         }
-        if accepts_plaintext && !file.handler.is_empty() {
-            let address = |text: &str| match text.parse() {
-                Ok(Seed::Address(address)) => Some(address),
-                _ => {
-                    Some(SocketAddr::new(text.trim_matches(['[', ']']).parse().ok()?, bind.port()))
-                }
-            };
-            errors.note(handlers::check_unencrypted(
-                advertise.as_deref().and_then(address).into_iter().chain([bind]),
-            ));
-        }
-        Ok(Self {
+        let settings = Self {
             bind,
             advertise,
             join,
@@ -356,7 +357,9 @@ impl Settings {
             config,
             keys: errors.note(keys),
             key_file: flags.key_file.clone().or(file.key_file),
+            insecure: flags.insecure || file.insecure,
             data_dir,
+            in_memory: flags.in_memory || file.in_memory,
             has_label: flags.label.is_some() || file.label.is_some(),
             idle,
             seed: flags.seed.or(file.seed),
@@ -368,6 +371,10 @@ impl Settings {
             operation: Operation {
                 http: errors.note(http).and_then(|addresses| addresses.first().copied()),
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
+                http_read_token_file: flags
+                    .http_read_token_file
+                    .clone()
+                    .or(file.http_read_token_file),
                 http_require_token: flags.http_require_token || file.http_require_token,
                 http_host,
                 https: errors.note(https),
@@ -375,7 +382,11 @@ impl Settings {
                 log_level: errors.note(log_level),
             },
             handlers,
-        })
+        };
+        errors.note(choices::check_key(&settings, has_tls || !has_no_key));
+        errors.note(choices::check_handlers(&settings, accepts_plaintext));
+        errors.note(choices::check_storage(&settings));
+        Ok(settings)
     }
 }
 

@@ -24,8 +24,11 @@ impl Pair {
     fn start(test: &str) -> Self {
         let nodes = Nodes::of(test);
         let file = nodes.sockets.with_file_name("node.toml");
-        fs::write(&file, "[[handler]]\nquery = 'version'\ncommand = ['echo', '1.4.2']\n")
-            .expect("a file of the test");
+        fs::write(
+            &file,
+            "insecure = true\n[[handler]]\nquery = 'version'\ncommand = ['echo', '1.4.2']\n",
+        )
+        .expect("a file of the test");
         // Failure detection is not under test, and the host may be busy.
         let common = ["--stall-timeout=12750ms", "--expected-size=1"];
         let (first, at, site) = server(&nodes, &[&common[..], &["--name=web-1"]].concat());

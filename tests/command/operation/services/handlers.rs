@@ -212,20 +212,13 @@ fn invalid_handlers_are_refused_with_their_cause() {
 }
 
 #[test]
-fn handlers_beyond_the_loopback_need_a_key() {
+fn handlers_need_a_key_even_on_the_loopback() {
     let nodes = Nodes::of("exposed-handlers");
     let settings = nodes.configure("a", &handler("prefix = ''", ""));
-    // An address for documentation, which no host has.
-    let run = ["run", "--config", &settings, "--bind", "192.0.2.1:7101"];
+    let run = ["run", "--config", &settings];
     assert!(nodes.ask(&run, "").error().contains("accepts unencrypted traffic"));
-    for address in ["2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:7101"] {
-        let check = [&run[..3], &["--check-config", "--bind", "[::1]:0", "--advertise", address]];
-        let refused = nodes.ask(&check.concat(), "");
-        assert!(
-            refused.code == Some(2) && refused.err.contains("accepts unencrypted traffic"),
-            "{refused:?}"
-        );
-    }
+    let insecure = nodes.ask(&[&run[..], &["--check-config", "--insecure"]].concat(), "");
+    assert_eq!(insecure.code, Some(0), "{insecure:?}");
     let mut check = nodes.command(&run);
     check.arg("--check-config").env("RUMORMILL_KEY", "ab".repeat(32));
     assert_eq!(Running::of(check).finish().code, Some(0));

@@ -32,7 +32,7 @@ async fn each_route_is_described() -> Result<()> {
         let methods = route.methods().split(", ").filter(|method| *method != "HEAD");
         methods.map(move |method| format!("{method} /{path}"))
     });
-    let described = operations(&Server::new(&cluster, true)?).await?.into_keys();
+    let described = operations(&Server::new(&cluster)?).await?.into_keys();
     assert_eq!(BTreeSet::from_iter(served), described.collect());
     Ok(())
 }
@@ -47,7 +47,7 @@ fn request(operation: &str, query: &str) -> String {
 #[tokio::test(start_paused = true)]
 async fn each_route_refuses_an_unknown_parameter_and_names_the_described_ones() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     for (operation, described) in operations(&server).await? {
         let known = Vec::from_iter(described).join(", ");
         let known = if known.is_empty() { "none" } else { &known };
@@ -65,7 +65,7 @@ async fn each_route_refuses_an_unknown_parameter_and_names_the_described_ones() 
 #[tokio::test(start_paused = true)]
 async fn each_described_parameter_is_read() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     for (operation, described) in operations(&server).await? {
         for name in described {
             let request = request(&operation, &format!("{name}=x&{name}=x"));

@@ -46,7 +46,7 @@ async fn the_metrics_count_missed_and_refused_confirmations() -> Result<()> {
     let [node, crashed] = pair(&MemoryNetwork::new(1)).await?;
     crashed.abort().await;
     sleep(DETECTION).await;
-    let server = Server::new(&node, true)?;
+    let server = Server::new(&node)?;
     for (request, status) in
         [("POST /messages?all", 504), ("PUT /kv/k?share=1", 503), ("POST /import?share=1", 503)]
     {

@@ -29,7 +29,7 @@ fn failed(node: &Cluster) -> usize {
 #[tokio::test(start_paused = true)]
 async fn only_a_failed_member_is_forgotten_and_then_on_all_nodes() -> Result<()> {
     let nodes = survivors(3).await?;
-    let server = Server::new(&nodes[0], true)?;
+    let server = Server::new(&nodes[0])?;
     for (request, status) in [
         ("DELETE /members/b", 409),
         ("DELETE /members/nobody", 404),
@@ -54,7 +54,7 @@ async fn only_a_failed_member_is_forgotten_and_then_on_all_nodes() -> Result<()>
 #[tokio::test(start_paused = true)]
 async fn a_minority_must_force_the_forgetting_of_all_failed_members() -> Result<()> {
     let nodes = survivors(2).await?;
-    let server = Server::new(&nodes[0], true)?;
+    let server = Server::new(&nodes[0])?;
     let (status, reason) = server.call("DELETE /members?failed", "").await?;
     assert!(status == 409 && reason.contains("the parameter `force`"), "{status}: {reason}");
     assert_eq!(failed(&nodes[0]), 3);
@@ -66,7 +66,7 @@ async fn a_minority_must_force_the_forgetting_of_all_failed_members() -> Result<
 #[tokio::test(start_paused = true)]
 async fn forgetting_needs_the_token_even_where_reading_does_not() -> Result<()> {
     let nodes = survivors(4).await?;
-    let server = Server::new(&nodes[0], true)?;
+    let server = Server::new(&nodes[0])?;
     for (request, status) in
         [("DELETE /members/e", 401), ("DELETE /members?failed", 401), ("GET /members", 200)]
     {

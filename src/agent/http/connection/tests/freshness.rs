@@ -14,7 +14,7 @@ async fn every_read_is_marked_or_refused_while_the_node_is_cut_off() -> Result<(
     let [a, b] = pair(&network).await?;
     a.set_metadata("a".into(), [("placement.work".into(), "1".into())].into(), 0.0)?;
     a.map().put("k", "v").await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     network.partition([a.address()], [b.address()]);
     for is_stale in [true, false] {
         sleep(OUTAGE).await;
@@ -68,7 +68,7 @@ async fn only_a_watch_that_asks_gets_events_about_an_outage() -> Result<()> {
     let [a, b] = pair(&network).await?;
     b.map().put("service", "up").ephemeral().await?;
     settle().await;
-    let (server, mut watches) = (Server::new(&a, true)?, Vec::new());
+    let (server, mut watches) = (Server::new(&a)?, Vec::new());
     for (parameter, expected) in [
         ("", "put end_of_snapshot delete put end"),
         ("freshness", "start_of_snapshot put end_of_snapshot fresh stale delete put fresh end"),
@@ -115,7 +115,7 @@ async fn a_request_that_runs_before_the_resumed_node_reports_the_pause() -> Resu
     let network = MemoryNetwork::new(1);
     let [a, _b] = pair(&network).await?;
     sleep(OUTAGE).await;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     network.pause(a.address())?;
     sleep(OUTAGE).await;
     assert_eq!(server.document("GET /kv?limit=0", "").await?["stale"]["cause"], "paused");
@@ -167,7 +167,7 @@ async fn a_batch_of_publications_stays_marked_if_the_node_recovers_before_its_en
 async fn a_node_that_is_cut_off_reports_no_write_as_done_unless_it_is_local() -> Result<()> {
     let network = MemoryNetwork::new(1);
     let [a, b] = pair(&network).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     network.partition([a.address()], [b.address()]);
     sleep(OUTAGE).await;
     for request in ["PUT /kv/k?", "DELETE /kv/k?", "DELETE /kv?prefix=k&", "POST /import?"] {
@@ -184,7 +184,7 @@ async fn a_node_that_is_cut_off_reports_no_write_as_done_unless_it_is_local() ->
 async fn a_node_that_has_never_joined_invents_no_answer_and_writes_nothing() -> Result<()> {
     let stray = Cluster::builder().network(&MemoryNetwork::new(1)).seed("127.0.0.1:9");
     let stray = stray.start().await?;
-    let server = Server::new(&stray, true)?;
+    let server = Server::new(&stray)?;
     for (request, status) in [
         ("GET /kv/k?", 404),
         ("GET /kv?", 200),
@@ -207,7 +207,7 @@ async fn a_founder_answers_at_once_only_on_loopback() -> Result<()> {
     for (address, status) in [("127.0.0.1:7101", 404), ("10.0.0.1:7101", 503)] {
         let founder = Cluster::builder().network(&MemoryNetwork::new(1)).bind(address);
         let founder = founder.start().await?;
-        let server = Server::new(&founder, true)?;
+        let server = Server::new(&founder)?;
         assert_eq!(server.call("GET /kv/k", "").await?.0, status);
         founder.ready().await?;
         assert_eq!(server.call("GET /kv/k", "").await?.0, 404);
@@ -223,14 +223,14 @@ async fn a_stored_replica_answers_before_its_node_has_joined_again() -> Result<(
     first.map().put("k", "v").await?;
     first.leave().await?;
     let second = node.seed("127.0.0.1:9").start().await?;
-    assert_eq!(Server::new(&second, true)?.call("GET /kv/k", "").await?, (200, "v".into()));
+    assert_eq!(Server::new(&second)?.call("GET /kv/k", "").await?, (200, "v".into()));
     Ok(())
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_export_of_an_empty_map_fails_unless_that_is_allowed() -> Result<()> {
     let [a, _b] = pair(&MemoryNetwork::new(1)).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     for (parameter, status) in [("", 409), ("allow_empty", 200), ("prefix=a", 200)] {
         assert_eq!(server.call(&format!("GET /export?{parameter}"), "").await?.0, status);
     }

@@ -45,7 +45,7 @@ async fn a_connection_is_reused_until_it_has_been_idle_for_long() -> Result<()> 
 #[tokio::test(start_paused = true)]
 async fn idle_connections_are_bounded_and_keep_out_no_request() -> Result<()> {
     let cluster = node().await?;
-    let (server, mut kept) = (Server::new(&cluster, true)?, Vec::new());
+    let (server, mut kept) = (Server::new(&cluster)?, Vec::new());
     for line in [["GET /live"; 200], ["GET /kv"; 200]].concat() {
         let mut client = timeout(Duration::from_millis(1), server.connect()).await?;
         let response = exchange(&mut client, line, "").await?;
@@ -78,12 +78,12 @@ async fn pipelined_requests_are_answered_after_a_half_close_and_a_stall() -> Res
 #[tokio::test(start_paused = true)]
 async fn a_kept_connection_outlasts_neither_the_token_nor_the_node() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let (mut writer, mut idle) = (server.connect().await, server.connect().await);
     for client in [&mut writer, &mut idle] {
         assert!(exchange(client, "PUT /kv/a", "1").await?.starts_with("HTTP/1.1 200"));
     }
-    server.guard.set_token(None);
+    server.guard.set_tokens(Tokens::default());
     let response = exchange(&mut writer, "PUT /kv/a", "2").await?;
     assert!(response.starts_with("HTTP/1.1 403") && response.contains(LAST), "{response}");
     drop(cluster);

@@ -23,7 +23,7 @@ async fn waiting_requests_hold_up_no_other_lane() -> Result<()> {
         a.publish("a", "the subscriptions are known").await?;
         a.respond("b", |_| async { Ok("") })?;
         let slots = Slots::with_connections(IDLE_TIMEOUT, 200);
-        let server = Server { slots, ..Server::new(&a, true)? };
+        let server = Server { slots, ..Server::new(&a)? };
         network.partition([a.address()], [b.address()]);
         let _waiting = flood(&server, stuck, 200).await?;
         settle().await;
@@ -49,7 +49,7 @@ async fn waiting_requests_hold_up_no_other_lane() -> Result<()> {
 async fn a_write_that_need_not_wait_needs_no_slot() -> Result<()> {
     let cluster = node().await?;
     let slots = Slots::with_connections(IDLE_TIMEOUT, 0);
-    let server = Server { slots, ..Server::new(&cluster, true)? };
+    let server = Server { slots, ..Server::new(&cluster)? };
     for request in ["PUT /kv/a?ttl_ms=5000", "POST /messages", "POST /publish/a", "PUT /gauges/a"] {
         server.document(request, "1").await?;
     }
@@ -66,8 +66,7 @@ async fn a_write_that_need_not_wait_needs_no_slot() -> Result<()> {
 async fn a_burst_of_writes_is_queued() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
     let slots = Slots::with_connections(IDLE_TIMEOUT, 1000);
-    let (server, _subscription) =
-        (Server { slots, ..Server::new(&a, true)? }, b.subscribe("a").await?);
+    let (server, _subscription) = (Server { slots, ..Server::new(&a)? }, b.subscribe("a").await?);
     for request in ["PUT /kv/a", "PUT /kv/a?all", "POST /messages?all", "POST /publish/a?all"] {
         for client in flood(&server, request, 3 * LANE).await? {
             let response = rest(client).await?;
@@ -81,7 +80,7 @@ async fn a_burst_of_writes_is_queued() -> Result<()> {
 async fn a_request_that_has_queued_in_vain_is_told_to_retry() -> Result<()> {
     let cluster = node().await?;
     cluster.respond("a", |_| pending::<Result<&str>>())?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let _waiting = flood(&server, "POST /query/a", LANE).await?;
     settle().await;
     let begun = Instant::now();

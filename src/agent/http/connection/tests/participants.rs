@@ -49,7 +49,7 @@ pub(super) async fn answer(cluster: &Cluster) -> Result<Answer> {
 async fn a_broadcast_is_confirmed_only_on_request() -> Result<()> {
     let network = MemoryNetwork::new(1);
     let [a, b] = pair(&network).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     let met = server.document("POST /messages?all=True", "1").await?;
     assert_eq!(["have", "sequence", "neighbors"].map(|it| &met[it]), [2, 0, 1]);
     for invalid in ["share=2", "stored", "all=maybe", "all&all", "doubt=7", "at-least=9", "%ff"] {
@@ -67,7 +67,7 @@ async fn a_broadcast_is_confirmed_only_on_request() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn a_stream_has_the_broadcasts_and_the_changes_of_members() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     let mut events = Stream::open(&server, "GET /events", "listening").await?;
     b.broadcast("hello").await?;
     assert_eq!(events.until("hello").await?["origin"], b.id().to_string());
@@ -79,7 +79,7 @@ async fn a_stream_has_the_broadcasts_and_the_changes_of_members() -> Result<()> 
 #[tokio::test(start_paused = true)]
 async fn a_slow_reader_of_events_is_told_of_its_loss() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     let mut events = Stream::open(&server, "GET /events", "listening").await?;
     // The short messages fill the buffers of the connection.
     for length in [[LONGEST_HEAD; 4].as_slice(), &[MAX_MESSAGE; 17]].concat() {
@@ -93,7 +93,7 @@ async fn a_slow_reader_of_events_is_told_of_its_loss() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn a_key_lasts_while_it_is_renewed() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
-    let server = Server::new(&a, true)?;
+    let server = Server::new(&a)?;
     assert_eq!(server.call("PUT /kv/a?ttl_ms=0", "up").await?.0, 400);
     for _ in 0..3 {
         server.document("PUT /kv/a?ttl_ms=1500", "up").await?;
@@ -108,7 +108,7 @@ async fn a_key_lasts_while_it_is_renewed() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn a_client_answers_each_query_once_and_in_time() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let mut queries = Stream::open(&server, "GET /respond/a", "responding").await?;
     for (flag, expected) in [("", Answer::Value("b".into())), ("?error", Answer::Error("b".into()))]
     {
@@ -127,7 +127,7 @@ async fn a_client_answers_each_query_once_and_in_time() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn queries_that_take_all_slots_are_still_answered() -> Result<()> {
     let cluster = node().await?;
-    let (server, mut askers) = (Server::new(&cluster, true)?, Vec::new());
+    let (server, mut askers) = (Server::new(&cluster)?, Vec::new());
     let mut queries = Stream::open(&server, "GET /respond/a", "responding").await?;
     for _ in 0..LANE {
         askers.push(server.begin("POST /query/a", 0).await?);
@@ -141,7 +141,7 @@ async fn queries_that_take_all_slots_are_still_answered() -> Result<()> {
 async fn open_queries_fail_at_once_with_their_client_or_its_token() -> Result<()> {
     let cluster = node().await?;
     for is_revoked in [false, true] {
-        let (server, mut open) = (Server::new(&cluster, true)?, Vec::new());
+        let (server, mut open) = (Server::new(&cluster)?, Vec::new());
         let queries = Stream::open(&server, "GET /respond/a", "responding").await?;
         // Send more data than the connection can buffer.
         for _ in 0..8 {
@@ -149,7 +149,7 @@ async fn open_queries_fail_at_once_with_their_client_or_its_token() -> Result<()
         }
         settle().await;
         if is_revoked {
-            _ = server.guard.set_token(None)
+            _ = server.guard.set_tokens(Tokens::default())
         } else {
             drop(queries)
         }
@@ -165,7 +165,7 @@ async fn open_queries_fail_at_once_with_their_client_or_its_token() -> Result<()
 #[tokio::test(start_paused = true)]
 async fn a_client_neither_displaces_nor_removes_another_handler() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let mut queries = Stream::open(&server, "GET /respond/a", "responding").await?;
     assert_eq!(server.call("GET /respond/a", "").await?.0, 409);
     cluster.respond("a", |_| async { Ok("own") })?;
@@ -180,8 +180,8 @@ async fn a_client_neither_displaces_nor_removes_another_handler() -> Result<()> 
 #[tokio::test(start_paused = true)]
 async fn changes_and_handlers_need_the_token() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
-    server.guard.set_token(Some("fedcba9876543210".parse()?));
+    let server = Server::new(&cluster)?;
+    server.guard.set_tokens(only("fedcba9876543210")?);
     for request in [
         "GET /respond/a",
         "POST /reply/1",
@@ -197,7 +197,7 @@ async fn changes_and_handlers_need_the_token() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn tags_and_gauges_are_set_listed_and_deleted() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     for (path, all) in [("tags", json!({"a": "1.5"})), ("gauges", json!({"a": 1.5}))] {
         assert_eq!(server.document(&format!("PUT /{path}/a"), "1.5").await?, all);
         for (name, value) in [("", "1"), ("b", "x\n"), ("b?unknown", "1"), ("b=.", "1")] {
@@ -213,7 +213,7 @@ async fn tags_and_gauges_are_set_listed_and_deleted() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn a_prefix_is_listed_in_pages_and_deleted() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     server.document("POST /import", "a=0\nk1=1\nk2=2\nk3=3\nk4=4\nz=5").await?;
     for (parameters, expected) in [
         ("limit=2", json!([["k1", "k2"], true, "k2"])),

@@ -16,7 +16,7 @@ async fn assert_answers(server: &Server, stream: &mut Stream) -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn a_new_responder_takes_over_while_the_old_one_finishes() -> Result<()> {
     let cluster = node().await?;
-    let server = Server::new(&cluster, true)?;
+    let server = Server::new(&cluster)?;
     let mut old = Stream::open(&server, "GET /respond/a?take_over", "responding").await?;
     let open = cluster.query("a", "early").await?;
     let reply = old.reply_to("early").await?;
@@ -45,7 +45,7 @@ async fn a_new_responder_takes_over_while_the_old_one_finishes() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_responder_keeps_its_name_only_until_another_asks_for_it() -> Result<()> {
     let cluster = node().await?;
-    let mut server = Server::new(&cluster, true)?;
+    let mut server = Server::new(&cluster)?;
     let mut old = Stream::open(&server, "GET /respond/a", "responding").await?;
     let host = mem::replace(&mut server.client, Client::new(CLIENT)).is_reachable;
     host.send(false)?;
@@ -64,7 +64,7 @@ async fn an_unreachable_responder_keeps_its_name_only_until_another_asks_for_it(
 #[tokio::test(start_paused = true)]
 async fn an_unreachable_subscriber_confirms_nothing_and_misses_nothing() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
-    let (server, publisher) = (Server::new(&a, true)?, Server::new(&b, true)?);
+    let (server, publisher) = (Server::new(&a)?, Server::new(&b)?);
     let mut messages = Stream::open(&server, "GET /subscribe/*", "subscribed").await?;
     let _other_subscriber = a.subscribe("b").await?;
     // The stream is stuck behind these messages, as it is when its host has vanished.
@@ -86,7 +86,7 @@ async fn an_unreachable_subscriber_confirms_nothing_and_misses_nothing() -> Resu
 #[tokio::test(start_paused = true)]
 async fn a_reply_to_the_wrong_node_names_the_right_one() -> Result<()> {
     let [a, b] = pair(&MemoryNetwork::new(1)).await?;
-    let (right, wrong) = (Server::new(&a, true)?, Server::new(&b, true)?);
+    let (right, wrong) = (Server::new(&a)?, Server::new(&b)?);
     let mut queries = Stream::open(&right, "GET /respond/a", "responding").await?;
     let mut others = Stream::open(&wrong, "GET /respond/a", "responding").await?;
     let _replies = a.query("a", "ping").await?;
@@ -110,7 +110,7 @@ async fn a_subscription_is_refused_before_the_join_but_outwaits_a_silent_member(
     let network = MemoryNetwork::new(1);
     let [a, b] = pair(&network).await?;
     network.partition([a.address()], [b.address()]);
-    Stream::open(&Server::new(&a, true)?, "GET /subscribe/a", "subscribed").await?;
+    Stream::open(&Server::new(&a)?, "GET /subscribe/a", "subscribed").await?;
 
     let unjoined = Cluster::builder().network(&network).seed("192.0.2.9:1").start().await?;
     let client = begin(&unjoined, "GET /subscribe/a", 0).await?;

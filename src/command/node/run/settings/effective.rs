@@ -34,6 +34,8 @@ fn defaults(settings: &Settings) -> Value {
         "bind": settings.bind,
         "fanout_margin": config.fanout_margin,
         "gossip_interval": in_seconds(config.gossip_interval),
+        "in_memory": settings.in_memory,
+        "insecure": settings.insecure,
         "join": [],
         "label": config.label,
         "lag_allowance": config.lag_allowance,

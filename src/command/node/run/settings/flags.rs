@@ -116,11 +116,19 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::value::file")]
     pub(super) value: Option<f64>,
-    /// Store the map and the members here [default: in memory only]
+    /// Store the map and the members here
     ///
     /// A restart then loses nothing, and needs no seed. The directory is created if necessary.
     #[arg(long, value_name = "DIR", help_heading = NODE)]
     pub(super) data_dir: Option<PathBuf>,
+    /// Permit a start without --data-dir; stopping all nodes then erases the map
+    ///
+    /// A node needs --data-dir or this flag if other hosts can reach --bind. --scheduler and --overlay imply this flag.
+    ///
+    /// A data directory is still used if it is given.
+    #[arg(long, help_heading = NODE)]
+    #[serde(default)]
+    pub(super) in_memory: bool,
     /// Take over a --data-dir that was copied from the cluster with this label
     ///
     /// The node keeps the map, stores it under its own --label, and drops the remembered members. The two labels must differ.
@@ -180,9 +188,17 @@ pub(super) struct Flags {
     ///
     /// All nodes need the same key. Of several keys, the first encrypts, and all are accepted.
     ///
-    /// The default is the keys in the environment variable RUMORMILL_KEY, or no encryption.
+    /// The default is the keys in the environment variable RUMORMILL_KEY.
     #[arg(long, value_name = "FILE", help_heading = ENCRYPTION)]
     pub(super) key_file: Option<PathBuf>,
+    /// Permit a start without a key; any host can then read and write
+    ///
+    /// A node needs a key, certificates or this flag if other hosts can reach --bind, or if it has handlers.
+    ///
+    /// A key or certificates are still used if they are given.
+    #[arg(long, help_heading = ENCRYPTION)]
+    #[serde(default)]
+    pub(super) insecure: bool,
     /// How a node with a key uses it [default: require]
     ///
     /// To encrypt a running cluster, go through the stages in order. Finish each stage on all nodes before you begin the next.
@@ -268,10 +284,17 @@ pub(super) struct Flags {
     pub(super) http: Option<Seed>,
     /// A file with the bearer token
     ///
-    /// Messages and writes always need the token. Reads need it unless --http is a loopback address. Health probes never need it.
+    /// With a token, all requests but the health probes need one.
+    ///
+    /// Without a token, --http must be a loopback address. A node with a key then serves only the probes and the metrics, and a node without a key also serves reads.
     #[arg(long, value_name = "FILE", help_heading = HTTP)]
     pub(super) http_token_file: Option<PathBuf>,
-    /// Require the token for all requests but the health probes, also on a loopback address; use it behind a proxy
+    /// A file with a second token, which permits only reads
+    ///
+    /// Give it to Prometheus, and to those who only look at the status page.
+    #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
+    pub(super) http_read_token_file: Option<PathBuf>,
+    /// Refuse to run without a token, also on a loopback address; use it behind a proxy
     #[arg(long, help_heading = HTTP, hide_short_help = true)]
     #[serde(default)]
     pub(super) http_require_token: bool,

@@ -2,7 +2,6 @@
 //! and the events for which the agent runs it.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::num::{NonZeroU32, NonZeroUsize};
 use std::path::Path;
 use std::time::Duration;
@@ -60,18 +59,6 @@ pub(super) fn read(
         handlers.extend(errors.note(handler.with_context(|| format!("handler {number}"))));
     }
     handlers
-}
-
-/// Refuses handlers on an unencrypted node with a non-loopback address, where any host could run
-/// the programs.
-pub(super) fn check_unencrypted(addresses: impl IntoIterator<Item = SocketAddr>) -> Result<()> {
-    match addresses.into_iter().find(|address| !address.ip().to_canonical().is_loopback()) {
-        Some(address) => bail!(
-            "the node has handlers but accepts unencrypted traffic, so any host that reaches {address} could run them; create a key with \
-             `rumormill keygen`, give it to all nodes with --key-file, and leave --encryption at `require`"
-        ),
-        None => Ok(()),
-    }
 }
 
 fn check_trigger(trigger: &Trigger, earlier: &[Handler], is_overlay: bool) -> Result<()> {

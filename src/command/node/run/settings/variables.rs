@@ -46,7 +46,7 @@ pub(super) fn ignored() -> Vec<String> {
 /// Whether the variable is read elsewhere in the command, is set for handlers, or is set by
 /// Kubernetes.
 fn has_another_meaning(name: &str) -> bool {
-    let ours = ["CONFIG", "HTTP_TOKEN", "KEY", "LOG", "SOCKETS"];
+    let ours = ["CONFIG", "HTTP_READ_TOKEN", "HTTP_TOKEN", "KEY", "LOG", "SOCKETS"];
     let of_handlers =
         ["EVENT", "MAP_KEY", "MEMBER_ADDRESS", "MEMBER_NAME", "NODE", "QUERY", "STALE", "TOPIC"];
     let is_of_kubernetes = name.contains("_PORT") || name.ends_with("_SERVICE_HOST");
