@@ -18,6 +18,7 @@ mod header;
 mod identity;
 mod inspection;
 mod location;
+mod private;
 mod retry;
 
 use std::fs::TryLockError;

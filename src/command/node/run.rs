@@ -216,7 +216,7 @@ async fn serve(
     let stored = check_stored(&cluster);
     set_map_at_risk(stored.is_err());
     let saved = match (&settings.record, cluster.take_trace()) {
-        (Some(path), Some(trace)) => save(path, &trace, settings.is_encrypted()),
+        (Some(path), Some(trace)) => save(path, &trace),
         _ => Ok(()),
     };
     let (searches, backlog) = input.await?;
@@ -281,11 +281,9 @@ fn check_record(settings: &Settings) -> Result<()> {
     Ok(())
 }
 
-fn save(path: &Path, trace: &[u8], is_secret: bool) -> Result<()> {
-    match is_secret {
-        true => file::write_secret(path, trace)?,
-        false => file::write(path, trace)?,
-    }
+/// Writes a trace, which contains messages and the map.
+fn save(path: &Path, trace: &[u8]) -> Result<()> {
+    file::write_secret(path, trace)?;
     let command = env::args().next().unwrap_or_else(|| "rumormill".into());
     log_info(format_args!("recorded; replay it with `{command} replay {}`", path.display()));
     Ok(())

@@ -1,6 +1,8 @@
 //! A node that other hosts can reach starts only after its user has chosen its key and its storage.
+//! Its files and its log keep the users' data private.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 
 use super::Nodes;
 use crate::process::{Finished, Running};
@@ -71,4 +73,24 @@ fn a_client_that_other_hosts_can_reach_needs_a_key_or_must_be_insecure() {
         let started = Running::of(client).finish();
         assert!(started.error().contains("no node of the cluster"), "{started:?}");
     }
+}
+
+#[test]
+fn only_the_owner_can_read_the_files_of_a_node() -> std::io::Result<()> {
+    let nodes = Nodes::of("private-files");
+    let data = nodes.sockets.with_file_name("data");
+    fs::create_dir(&data)?;
+    fs::set_permissions(&data, Permissions::from_mode(0o755))?;
+    let flags =
+        [format!("--data-dir={}", data.display()), format!("--record={}/trace", data.display())];
+    // The second start finds the files as an earlier release has left them.
+    for _ in 0..2 {
+        nodes.node(&[&flags[0], &flags[1], "--expected-size=1"]).0.end("TERM");
+        for name in ["lock", "map.redb", "trace"] {
+            let mode = fs::metadata(data.join(name))?.permissions().mode();
+            assert_eq!(mode & 0o777, 0o600, "{name}");
+            fs::set_permissions(data.join(name), Permissions::from_mode(0o644))?;
+        }
+    }
+    Ok(())
 }

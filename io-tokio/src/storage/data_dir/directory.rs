@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use super::identity::{FileInfo, Identity};
 use super::location::{self, Location};
+use super::private;
 use crate::log::WARNINGS;
 use crate::system;
 
@@ -125,8 +126,10 @@ fn lock_file(directory: &Path) -> io::Result<(File, Identity)> {
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
     builder.recursive(true).create(directory)?;
     // Windows cannot lock a file that is open only for appending.
-    let file =
-        File::options().create(true).write(true).truncate(false).open(directory.join(LOCK))?;
+    let file = private::open(
+        File::options().create(true).write(true).truncate(false),
+        &directory.join(LOCK),
+    )?;
     let identity = FileInfo::of(&file)?.identity;
     Ok((file, identity))
 }

@@ -13,6 +13,7 @@ use super::directory::Entry;
 use super::file::{Fault, RecordFile, Records};
 use super::identity::{FileInfo, Identity};
 use super::location::Location;
+use super::private;
 use super::retry::{Retry, Space};
 use crate::log::WARNINGS;
 
@@ -187,7 +188,8 @@ impl State {
 
 fn open_or_create(entry: &mut Entry) -> Result<RecordFile, redb::Error> {
     if entry.find_file()?.is_some() {
-        return RecordFile::open(File::options().read(true).write(true).open(entry.file())?);
+        let file = private::open(File::options().read(true).write(true), &entry.file())?;
+        return RecordFile::open(file);
     }
     let location = entry.location();
     let file = RecordFile::create(location.create_draft()?, iter::empty())?;
@@ -204,12 +206,7 @@ fn replace(
     loss: &Loss,
     former: Option<&FileInfo>,
 ) -> Result<State, redb::Error> {
-    let draft = location.create_draft()?;
-    if let Some(former) = former {
-        // Some file systems have no permissions.
-        let _ = draft.set_permissions(former.metadata.permissions());
-    }
-    let file = RecordFile::create(draft, image.records())?;
+    let file = RecordFile::create(location.create_draft()?, image.records())?;
 
     let version =
         |file: &FileInfo| (file.identity, file.metadata.len(), file.metadata.modified().ok());

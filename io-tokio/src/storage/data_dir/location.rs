@@ -7,6 +7,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::{io, iter};
 
+use super::private;
+
 /// The maximum length of a chain of symbolic links; the same limit as in Linux.
 const MAX_LINKS: usize = 40;
 
@@ -39,7 +41,7 @@ impl Location {
 
     pub(super) fn create_draft(&self) -> io::Result<File> {
         self.remove_draft();
-        File::options().read(true).write(true).create_new(true).open(&self.draft)
+        private::open(File::options().read(true).write(true).create_new(true), &self.draft)
     }
 
     pub(super) fn remove_draft(&self) {
