@@ -186,9 +186,9 @@ async fn serve(
     // Start the log before the printer. The node buffers its earliest events: the log only copies
     // that buffer, whereas the printer takes it away.
     let mut log = EventLog::start(&cluster, settings);
-    let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
+    let mut printer = Printer::start(&cluster, arguments.form(settings), share.titles);
     let backlog = lines.take().unwrap_or_else(input::open);
-    let input = node.spawn(input::run(cluster.clone(), arguments.form(), backlog));
+    let input = node.spawn(input::run(cluster.clone(), arguments.form(settings), backlog));
     #[cfg(target_os = "linux")]
     systemd::notify_ready();
     let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));

@@ -4,7 +4,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use super::Nodes;
+use super::{Nodes, members};
 use crate::process::{Finished, Running};
 
 const REACHABLE: [&str; 5] = ["run", "--bind", "0.0.0.0:0", "--advertise", "127.0.0.1"];
@@ -93,4 +93,19 @@ fn only_the_owner_can_read_the_files_of_a_node() -> std::io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[test]
+fn a_node_with_a_log_format_prints_messages_only_on_request() {
+    let nodes = Nodes::of("quiet-nodes");
+    let (_sender, at) = nodes.node(&[]);
+    let joining = ["--join", &at, "--log-format=text"];
+    let quiet = nodes.start_node(&joining);
+    let mut printing = nodes.start_node(&[&joining[..], &["--print-messages"]].concat());
+    nodes.wait_for(&at, "the others", |status| members(status, "alive") == 3);
+    let sent = nodes.ask(&["send", "--node", &at, "--all", "--processed", "sesame"], "");
+    assert_eq!(sent.code, Some(0), "{sent:?}");
+    printing.wait_for_stdout("sesame");
+    let quiet = quiet.end("TERM");
+    assert!(!quiet.out.contains("sesame") && !quiet.err.contains("sesame"), "{quiet:?}");
 }

@@ -22,6 +22,8 @@ const BATCH: usize = 1 << 16;
 pub(super) enum Form {
     /// Lines of text.
     Text,
+    /// As `Text`, but without the messages, since the output ends up in a log.
+    Quiet,
     /// One JSON document, which is complete when the node shuts down.
     Document,
     /// One JSON object in each line.
@@ -51,7 +53,7 @@ impl Printer {
     pub(super) fn start(cluster: &Cluster, form: Form, shared: usize) -> Self {
         let peer = cluster.id().to_string();
         match form {
-            Form::Text => {}
+            Form::Text | Form::Quiet => {}
             Form::Document => {
                 print(format!("{{\"peer\": \"{peer}\", \"shared\": {shared}, \"deliveries\": [\n"))
             }
@@ -100,7 +102,7 @@ impl Printer {
             self.print_batch(event);
         }
         match self.form {
-            Form::Text => {}
+            Form::Text | Form::Quiet => {}
             Form::Document => print(format!("], {}\n", sums.to_string().trim_start_matches('{'))),
             Form::Events => print(Record::End(sums).line()),
         }
@@ -137,6 +139,8 @@ impl Printer {
         if !lines.is_empty() {
             let cluster = self.cluster.weak_clone();
             print_then(lines, move || printed.acknowledge(&cluster));
+        } else {
+            printed.acknowledge(&self.cluster);
         }
     }
 }
@@ -168,7 +172,7 @@ pub(super) fn print_hit(form: Form, hit: &Hit) {
     let hops = hit.hops;
     for result in &hit.results {
         match form {
-            Form::Text => print(search_text::line(result, &server, hops) + "\n"),
+            Form::Text | Form::Quiet => print(search_text::line(result, &server, hops) + "\n"),
             Form::Document => log_info(search_text::line(result, &server, hops)),
             Form::Events => {
                 let title = Content::of(result);

@@ -89,11 +89,12 @@ struct Given {
 }
 
 impl Arguments {
-    pub(super) fn form(&self) -> Form {
+    pub(super) fn form(&self, settings: &Settings) -> Form {
         match (self.json, self.events) {
             (true, _) => Form::Document,
             (_, true) => Form::Events,
-            _ => Form::Text,
+            _ if settings.prints_messages => Form::Text,
+            _ => Form::Quiet,
         }
     }
 
@@ -213,6 +214,7 @@ pub(super) struct Settings {
     pub(super) record_limit: Option<u64>,
     pub(super) share: Option<PathBuf>,
     pub(super) share_list: Option<PathBuf>,
+    pub(super) prints_messages: bool,
     pub(super) operation: Operation,
     pub(super) handlers: Vec<Handler>,
 }
@@ -329,6 +331,9 @@ impl Settings {
         );
         let log_level = flags.log_level.as_deref().or(file.log_level.as_deref());
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
+        let log_format = flags.log_format.or(file.log_format);
+        // A flag that is not given reads as `false`.
+        let print_messages = flags.print_messages.filter(|it| *it).or(file.print_messages);
         let data_dir = flags.data_dir.clone().or(file.data_dir);
         errors.note(data_dir.as_deref().map_or(Ok(()), check_data_dir));
         errors.note(check_adoption(&config, data_dir.as_deref()));
@@ -368,6 +373,7 @@ impl Settings {
             record_limit: flags.record_limit.or(file.record_limit),
             share: flags.share.clone().or(file.share),
             share_list: flags.share_list.clone().or(file.share_list),
+            prints_messages: print_messages.unwrap_or(log_format.is_none()),
             operation: Operation {
                 http: errors.note(http).and_then(|addresses| addresses.first().copied()),
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
@@ -378,7 +384,7 @@ impl Settings {
                 http_require_token: flags.http_require_token || file.http_require_token,
                 http_host,
                 https: errors.note(https),
-                log_format: flags.log_format.or(file.log_format),
+                log_format,
                 log_level: errors.note(log_level),
             },
             handlers,

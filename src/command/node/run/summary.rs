@@ -50,7 +50,7 @@ pub(super) fn print(
     if let Err(losses) = flushed {
         log_warn(losses);
     }
-    if printer.form == Form::Text {
+    if matches!(printer.form, Form::Text | Form::Quiet) {
         sum_up(&metrics, asked);
     }
 }

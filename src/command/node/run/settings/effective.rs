@@ -46,6 +46,7 @@ fn defaults(settings: &Settings) -> Value {
         "overlay": settings.is_overlay(),
         "pacing_interval": in_seconds(config.pacing_interval),
         "preset": config.preset,
+        "print_messages": settings.prints_messages,
         "probe_interval": in_seconds(config.probe_interval()),
         "replace_crashed": config.replaces_crashed(),
         "skip_history": config.skip_history,

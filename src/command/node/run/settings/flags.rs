@@ -320,6 +320,13 @@ pub(super) struct Flags {
     /// All of standard error then has this format.
     #[arg(long, value_name = "FORMAT", help_heading = DIAGNOSTICS)]
     pub(super) log_format: Option<logs::Form>,
+    /// Print the broadcasts that the node receives [default: true, unless --log-format is set]
+    ///
+    /// A supervisor usually collects standard output as a log, where the users' messages do not belong.
+    ///
+    /// --events and --json always print the messages. A message that is not printed counts as processed at once.
+    #[arg(long, action = clap::ArgAction::SetTrue, help_heading = DIAGNOSTICS, hide_short_help = true)]
+    pub(super) print_messages: Option<bool>,
     /// Record a trace for `replay`, and write it to this file at shutdown
     #[arg(long, value_name = "FILE")]
     #[arg(help_heading = DIAGNOSTICS, hide_short_help = true)]
