@@ -129,7 +129,7 @@ class PageTest(unittest.TestCase):
         token.flush()
         flags = ("--http", "127.0.0.1:0", "--http-token-file", token.name)
         node = self.start("--join", self.first.address, *flags)
-        self.page.goto(node.site)
+        self.page.goto(node.site.replace("//", f"//any:{TOKEN}@"))
         self.shows("#health", "All 2 members are alive")
         self.page.click("#test")
         self.shows("#refusal", "Enter the token")
@@ -257,6 +257,7 @@ class PageTest(unittest.TestCase):
 
     def test_a_slow_subscriber_is_named(self) -> None:
         config = self.enterContext(tempfile.NamedTemporaryFile("w", suffix=".toml"))
+        config.write("insecure = true\n")
         config.write("[[handler]]\ntopic = 'jobs'\ntimeout = '1s'\ncommand = ['sleep', '2']\n")
         config.flush()
         self.start("--join", self.first.address, "--name", "slow", "--config", config.name)

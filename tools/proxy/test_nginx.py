@@ -141,9 +141,8 @@ class Defaults(Proxied):
     nginx_settings = """server { listen 80; location / {
         proxy_pass http://127.0.0.1:8080; proxy_http_version 1.0; } }"""
 
-    def test_a_read_without_the_token_is_logged(self) -> None:
-        self.assertEqual(self.anonymous_status("/kv"), 200)
-        until(lambda: "--http-require-token" in self.log(), "the node warns")
+    def test_a_read_needs_the_token(self) -> None:
+        self.assertEqual(self.anonymous_status("/kv"), 401)
 
 
 class Recipe(Proxied):

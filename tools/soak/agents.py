@@ -18,6 +18,9 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
+CHOICES = {"RUMORMILL_INSECURE": "true", "RUMORMILL_IN_MEMORY": "true"}
+"""The upgrade step of the changelog, which 0.1.7 ignores."""
+
 COMMAND = Path(__file__).parents[2] / "target/release/rumormill"
 """The release binary."""
 
@@ -109,7 +112,7 @@ class Agents(ABC):
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
-                env={**os.environ, "RUMORMILL_SOCKETS": str(self.folder)},
+                env={**os.environ, **CHOICES, "RUMORMILL_SOCKETS": str(self.folder)},
             )
         run = Run(number, self.addresses[number], process)
         assert process.stdout
