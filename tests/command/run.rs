@@ -175,7 +175,8 @@ fn an_address_in_use_is_an_error_that_says_so() {
     let (_a, at_a) = node(&[]);
     let finished = finish(&["run", "--bind", &at_a]);
     assert!(finished.error().contains("in use"), "{finished:?}");
-    let finished = finish(&["run", "--bind", "0.0.0.0:0", "--advertise", "203.0.113.0/30"]);
+    let open = ["run", "--insecure", "--in-memory", "--bind", "0.0.0.0:0"];
+    let finished = finish(&[&open[..], &["--advertise", "203.0.113.0/30"]].concat());
     assert!(finished.error().contains("address"), "{finished:?}");
 }
 
@@ -309,7 +310,7 @@ fn addresses_that_cannot_be_reached_are_refused() {
         (&["--bind", "255.255.255.255:0"], "255.255.255.255:"),
     ];
     for (flags, what) in wrong {
-        let refused = finish(&[&["run"], flags].concat());
+        let refused = finish(&[&["run", "--insecure", "--in-memory"], flags].concat());
         assert!(refused.error().contains(what), "{refused:?}");
     }
     let file = folder("nowhere").join("node.toml");

@@ -62,7 +62,10 @@ fn an_error_is_one_line_that_says_what_to_do() {
         (&["simulate", "push", "--nodes", "-5,3"], "from 2 to 1000000"),
         (&["demo", "--message", &"x".repeat(2000)], "at most"),
         (&["run", "--bind", "localhost"], "<IP:PORT>"),
-        (&["run", "--bind", "192.0.2.1:7000"], "choose one of its own"),
+        (
+            &["run", "--insecure", "--in-memory", "--bind", "192.0.2.1:7000"],
+            "choose one of its own",
+        ),
         (&["run", "--label", &long], "at most 32"),
         (&["run", "--fanout-margin", "-33"], "from -32 to 32"),
         (&["run", "--fanout-margin", "NaN"], "from -32 to 32"),

@@ -137,7 +137,7 @@ async fn a_node_without_writes_notices_the_loss_while_it_runs_and_when_it_stops(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_file_has_the_members_the_hidden_entries_and_the_permissions() -> Result {
+async fn a_new_file_has_the_members_and_the_hidden_entries_and_is_private() -> Result {
     let (directory, old) = (tempdir()?, include_bytes!("format-1.redb"));
     let file = directory.path().join("map.redb");
     fs::write(&file, old)?;
@@ -146,7 +146,7 @@ async fn a_new_file_has_the_members_the_hidden_entries_and_the_permissions() -> 
     fs::remove_file(&file)?;
     first.clone().abort().await;
 
-    assert_eq!(file.metadata()?.mode() & 0o777, 0o640);
+    assert_eq!(file.metadata()?.mode() & 0o777, 0o600);
     let (second, _directory) = start_with(&fs::read(&file)?).await?;
     let status = second.map().status();
     assert_eq!((status.keys, status.hidden, status.tombstones), (2, 1, 2));

@@ -27,7 +27,7 @@ fn one_error_lists_all_missing_choices_at_the_start_and_in_the_check() {
         assert!(refused.err.contains(advice), "{advice}: {refused:?}");
     }
     let checked = run(&nodes, &["--http", "0.0.0.0:0", "--check-config"], &misspelt);
-    assert_eq!((checked.code, checked.err), (refused.code, refused.err));
+    assert!(checked.code == Some(2) && checked.err.ends_with(&refused.err), "{checked:?}");
 }
 
 #[test]

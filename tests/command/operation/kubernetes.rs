@@ -42,7 +42,7 @@ fn the_arguments_are_valid_with_both_address_families() {
     for (ip, bind) in [("10.0.0.5", "10.0.0.5:7101"), ("fd00::5", "[fd00::5]:7101")] {
         let mut check = command(&["run", "--check-config", "--json"]);
         check.args(flags(ip));
-        check.env("RUMORMILL_HTTP_TOKEN", super::http::TOKEN);
+        check.env("RUMORMILL_HTTP_TOKEN", super::http::TOKEN).env("RUMORMILL_KEY", "ab".repeat(32));
         assert_eq!(Running::of(check).finish().json()["bind"], bind);
     }
 }

@@ -40,7 +40,9 @@ fn the_arguments_of_the_deployment_are_valid() {
     let expand = |flag: &str| flag.replace("$(ADDRESS)", "10.0.0.5").replace(['$', '(', ')'], "");
     let flags = Vec::from_iter(flags.map(expand));
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
-    let checked = check_config(&[("RUMORMILL_HTTP_TOKEN", super::http::TOKEN)], &flags);
+    let key = "ab".repeat(32);
+    let secrets = [("RUMORMILL_HTTP_TOKEN", super::http::TOKEN), ("RUMORMILL_KEY", &key)];
+    let checked = check_config(&secrets, &flags);
     assert_eq!(checked.json()["scheduler"], "complete-seeds");
 }
 

@@ -48,7 +48,8 @@ fn a_node_with_an_unread_log_receives_messages_and_writes_its_recording() {
     let nodes = Nodes::of("unread-log");
     let trace = folder("unread-log-trace").join("node.trace");
     let trace = trace.to_str().expect("a path of ASCII");
-    let (mut node, _unread) = nodes.with_unread_log(&["--log-format", "text", "--record", trace]);
+    let (mut node, _unread) =
+        nodes.with_unread_log(&["--log-format", "text", "--print-messages", "--record", trace]);
     let (mut other, _) = nodes.node(&["--join", &nodes.only()]);
     other.write_stdin(b"a line\n");
     node.wait_for_stdout("a line");

@@ -106,7 +106,7 @@ fn an_error_names_its_variable() {
 
 #[test]
 fn the_printed_settings_are_a_configuration_file_without_secrets() {
-    let handler = "[[handler]]\nquery = 'a'\ncommand = ['sh']\ntimeout = '1500ms'\nenv = { PASSWORD = 'sesame' }";
+    let handler = "insecure = true\n[[handler]]\nquery = 'a'\ncommand = ['sh']\ntimeout = '1500ms'\nenv = { PASSWORD = 'sesame' }";
     let (key, token) = ("ab".repeat(32), "cd".repeat(16));
     let variables = [("KEY", &key[..]), ("HTTP_TOKEN", &token), ("TAG", "a=\"1\",b=2")];
     let seed = format!("--seed={}", u64::MAX);

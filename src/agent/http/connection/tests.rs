@@ -182,7 +182,8 @@ async fn a_download_that_stops_in_a_buffer_as_that_of_tls_is_cut_off() -> Result
     let cluster = node().await?;
     cluster.map().put("a", "x".repeat(2 * BUFFER)).await?;
     let (server, (mut client, stream)) = (Server::new(&cluster)?, duplex(BUFFER));
-    client.write_all(b"GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n").await?;
+    let headers = format!("Host: localhost\r\nAuthorization: Bearer {TOKEN}");
+    client.write_all(format!("GET /kv/a HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes()).await?;
     let (stream, slot) =
         (BufWriter::with_capacity(4 * BUFFER, stream), server.slots.acquire().await);
     let mut served =

@@ -225,15 +225,11 @@ fn the_services_have_the_guard_of_the_map() {
     let nodes = Nodes::of("http-guarded-services");
     let (_node, _, site) = server(&nodes, &["--expected-size", "1"]);
     let (host, token) = (format!("Host: {site}\r\n"), format!("Authorization: Bearer {TOKEN}\r\n"));
-    for (request, without_token) in [
-        ("POST /publish/a", 401),
-        ("POST /query/a", 401),
-        ("HEAD /subscribe/a", 200),
-        ("GET /stats/a", 200),
-        ("GET /members", 200),
-    ] {
+    for request in
+        ["POST /publish/a", "POST /query/a", "HEAD /subscribe/a", "GET /stats/a", "GET /members"]
+    {
         let code = |headers: &str| ask(&site, request, headers, "").0;
-        assert_eq!(code(&host), without_token, "{request}");
+        assert_eq!(code(&host), 401, "{request}");
         assert_eq!(code(&format!("{host}{token}")), 200, "{request}");
         assert_eq!(code(&format!("Host: other.example\r\n{token}")), 421, "{request}");
         assert_eq!(code(&format!("{host}{token}Origin: http://other.example\r\n")), 403);

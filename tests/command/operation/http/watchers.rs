@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Nodes, TOKEN, ask, get};
+use super::{Nodes, TOKEN, ask, bearing, get};
 use crate::operation::members;
 use crate::process::{LIMIT, Running, connect_unix, piped};
 use crate::run::address;
@@ -48,7 +48,9 @@ impl<'a> Node<'a> {
         BufReader::new(if number.is_multiple_of(2) {
             let mut client = TcpStream::connect(&self.site).expect("a server");
             client.set_read_timeout(Some(LIMIT)).expect("a time");
-            write!(client, "GET /watch?prefix={prefix} HTTP/1.0\r\n\r\n").expect("it listens");
+            let headers = bearing("localhost", TOKEN);
+            write!(client, "GET /watch?prefix={prefix} HTTP/1.0\r\n{headers}\r\n")
+                .expect("it listens");
             Box::new(client)
         } else {
             let mut client = connect_unix(self.nodes.socket(&self.at)).expect("a node");

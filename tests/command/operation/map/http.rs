@@ -5,14 +5,13 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use super::super::http::{TOKEN, ask, get, server};
+use super::super::http::{TOKEN, ask, bearing, get, server};
 use super::Nodes;
 use crate::process::Lines;
 
 /// The status code and the body of the response to a request with the token.
 fn call(site: &str, request: &str, body: &str) -> (u16, String) {
-    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
-    let (code, _, body) = ask(site, request, &headers, body);
+    let (code, _, body) = ask(site, request, &bearing(site, TOKEN), body);
     (code, body)
 }
 
@@ -20,7 +19,7 @@ fn call(site: &str, request: &str, body: &str) -> (u16, String) {
 /// chunked.
 fn stream(site: &str, path: &str) -> Lines {
     let mut stream = TcpStream::connect(site).expect("a server");
-    write!(stream, "GET {path} HTTP/1.0\r\nHost: {site}\r\n\r\n").expect("it listens");
+    write!(stream, "GET {path} HTTP/1.0\r\n{}\r\n", bearing(site, TOKEN)).expect("it listens");
     let mut lines = Lines::of(stream);
     while lines.wait_for("") != "\r\n" {}
     lines

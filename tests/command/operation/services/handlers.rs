@@ -205,8 +205,10 @@ fn invalid_handlers_are_refused_with_their_cause() {
         (valid.repeat(2), "handler 2: the query `a` has a handler already"),
         (format!("overlay = true\n{valid}"), "which an overlay does not have"),
     ] {
-        let refused =
-            nodes.ask(&["run", "--check-config", "--config", &nodes.configure("a", &settings)], "");
+        let refused = nodes.ask(
+            &["run", "--check-config", "--insecure", "--config", &nodes.configure("a", &settings)],
+            "",
+        );
         assert!(refused.error().contains(cause), "{refused:?}");
     }
 }

@@ -46,7 +46,8 @@ fn a_server_outlives_the_reader_of_its_output() {
         (String::new(), closed_socket.into()),
     ] {
         let file = nodes.configure("b", &settings);
-        let mut command = nodes.command(&["run", "--config", &file, "--join", &sender.at]);
+        let mut command =
+            nodes.command(&["run", "--insecure", "--config", &file, "--join", &sender.at]);
         command.stdout(output);
         let mut node = Running::of(command);
         let at = address(&mut node);
@@ -65,7 +66,8 @@ fn a_node_outlives_the_collector_of_its_log() {
     let sender = nodes.agent("a", "", &[]);
     let (mut reader, writer) = io::pipe().expect("a pipe");
     let file = nodes.configure("b", "");
-    let mut command = nodes.command(&["run", "--config", &file, "--join", &sender.at]);
+    let mut command =
+        nodes.command(&["run", "--insecure", "--config", &file, "--join", &sender.at]);
     command.stdout(writer.try_clone().expect("a copy")).stderr(writer);
     let node = Running::of(command);
     reader.read_exact(&mut [0]).expect("a log");

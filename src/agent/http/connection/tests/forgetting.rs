@@ -64,11 +64,12 @@ async fn a_minority_must_force_the_forgetting_of_all_failed_members() -> Result<
 }
 
 #[tokio::test(start_paused = true)]
-async fn forgetting_needs_the_token_even_where_reading_does_not() -> Result<()> {
+async fn forgetting_needs_a_token_even_where_reading_does_not() -> Result<()> {
     let nodes = survivors(4).await?;
     let server = Server::new(&nodes[0])?;
+    server.guard.set_tokens(Tokens::default());
     for (request, status) in
-        [("DELETE /members/e", 401), ("DELETE /members?failed", 401), ("GET /members", 200)]
+        [("DELETE /members/e", 403), ("DELETE /members?failed", 403), ("GET /members", 200)]
     {
         let mut client = server.connect().await;
         client.write_all(format!("{request} HTTP/1.0\r\n\r\n").as_bytes()).await?;

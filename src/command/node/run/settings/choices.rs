@@ -25,7 +25,7 @@ pub(super) fn check_handlers(settings: &Settings, accepts_plaintext: bool) -> Re
     ensure!(
         settings.handlers.is_empty() || settings.insecure || !accepts_plaintext,
         "the node has handlers but accepts unencrypted traffic, so any user who reaches its port could run them; \
-         {KEY_RECIPE} and --encryption at `require`. To let anybody run them instead, set `insecure` (--insecure)"
+         {KEY_RECIPE}. Leave --encryption at `require`. To let anybody run them instead, set `insecure` (--insecure)"
     );
     Ok(())
 }
