@@ -25,8 +25,8 @@ pub fn warn_of_missing_key(address: SocketAddr) {
     if is_on_network(address) {
         tracing::warn!(
             target: WARNINGS,
-            "this node listens on {address} without a key, so any host that reaches it can read and forge messages; \
-             start all nodes of the cluster with the same key"
+            "this node listens on {address} without a key, so any host that reaches it can read and change the \
+             cluster's data; give all nodes the same key, and remove any setting `insecure`"
         );
     }
 }

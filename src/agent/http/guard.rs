@@ -92,7 +92,9 @@ pub(super) enum Refusal {
     Token,
     #[error("a password does not permit changes; use \"Authorization: Bearer TOKEN\"")]
     Password,
-    #[error("this token permits only reads; use the token of --http-token-file")]
+    #[error(
+        "this token permits only reads; changes need the full token, which --http-token-file sets"
+    )]
     ReadOnly,
     #[error(
         "this request needs a token, and the node has none; create one with `(umask 077; openssl rand -hex 32 > token)`, \

@@ -12,7 +12,7 @@ const DETECTION: Duration = Duration::from_secs(60);
 
 pub(super) fn remedy(cluster: &Cluster, why: Uncertainty) -> String {
     match why {
-        Uncertainty::JustStarted => "wait longer with --within, start the node with --expected-size".into(),
+        Uncertainty::JustStarted => "wait longer with --within, start a node that is meant to be alone with --expected-size 1".into(),
         Uncertainty::NoMajority { .. } => {
             "this may be a partition, so check firewalls and wait for the others; if they are gone for good, remove them with \
              `rumormill members forget --failed --force` and lower any --expected-size"

@@ -131,9 +131,10 @@ fn refusal(cluster: &Cluster, error: WriteError, wait: Wait<'_>, made: usize) ->
             wanted.explain_for_write(cluster, *why)
         }
         (WriteError::Stale(_), _) => format!("{error}; try again later, or use --at-least"),
-        (WriteError::NotJoined(_) | WriteError::Unacknowledged, _) => {
+        (WriteError::NotJoined(_), _) => {
             format!("{error}; to write on this node alone, use --local")
         }
+        (WriteError::Unacknowledged, _) => format!("{error}; --local accepts this risk"),
         _ => error.to_string(),
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };

@@ -173,6 +173,7 @@ async fn serve(
     let cluster = started.map_err(addresses::name_flag)?;
     set_map_at_risk(settings.data_dir.is_some());
     addresses::warn_of_loopback(cluster.address().ip(), settings);
+    addresses::announce_founding(&cluster);
     let handlers =
         Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
     #[cfg(unix)]

@@ -189,7 +189,7 @@ impl Connection {
     fn refusal(&self, reason: &str) -> anyhow::Error {
         match ["unknown variant", "unknown field"].iter().any(|it| reason.starts_with(it)) {
             true => unexpected(),
-            false => anyhow!("the node at {} refuses: {reason}", self.node),
+            false => anyhow!("the node at {} answers: {reason}", self.node),
         }
     }
 

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Error, Result, anyhow, ensure};
-use rumormill::cluster::{Cluster, JoinError, Seed, StartError};
+use rumormill::cluster::{Cluster, JoinError, NotReady, Seed, StartError};
+use rumormill::node::is_on_network;
 
 use super::errors::warn_unchanged;
 use super::settings::{Arguments, Settings};
@@ -42,6 +43,17 @@ pub(super) fn warn_of_loopback(advertised: IpAddr, settings: &Settings) {
         log_warn(format_args!(
             "other hosts cannot reach the node at {advertised}; check --advertise"
         ));
+    }
+}
+
+/// Explains why a node on a network address that starts without seeds will hold back its answers.
+pub(super) fn announce_founding(cluster: &Cluster) {
+    let is_founding = cluster.readiness() == Err(NotReady::Founding);
+    if is_founding && is_on_network(cluster.address()) && cluster.config().expected_size.is_none() {
+        log_info(
+            "the node has no seed, so it confirms nothing until another node joins, or 60 probe intervals have passed; \
+             if it is meant to be alone, set --expected-size 1",
+        );
     }
 }
 

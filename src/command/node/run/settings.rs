@@ -390,7 +390,7 @@ impl Settings {
             handlers,
         };
         errors.note(choices::check_key(&settings, has_tls || !has_no_key));
-        errors.note(choices::check_handlers(&settings, accepts_plaintext));
+        errors.note(choices::check_stage(&settings));
         errors.note(choices::check_storage(&settings));
         Ok(settings)
     }

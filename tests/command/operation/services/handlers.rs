@@ -221,7 +221,10 @@ fn handlers_need_a_key_even_on_the_loopback() {
     assert!(nodes.ask(&run, "").error().contains("accepts unencrypted traffic"));
     let insecure = nodes.ask(&[&run[..], &["--check-config", "--insecure"]].concat(), "");
     assert_eq!(insecure.code, Some(0), "{insecure:?}");
-    let mut check = nodes.command(&run);
-    check.arg("--check-config").env("RUMORMILL_KEY", "ab".repeat(32));
-    assert_eq!(Running::of(check).finish().code, Some(0));
+    for (stage, code) in [("--encryption=require", 0), ("--encryption=prefer", 2)] {
+        let mut check = nodes.command(&run);
+        check.args(["--check-config", stage]).env("RUMORMILL_KEY", "ab".repeat(32));
+        let checked = Running::of(check).finish();
+        assert!(checked.code == Some(code) && !checked.err.contains("keygen"), "{checked:?}");
+    }
 }

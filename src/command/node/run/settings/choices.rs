@@ -1,31 +1,44 @@
 //! The choices that have no safe default. A node starts only after its user has made them.
 
 use anyhow::{Result, ensure};
+use rumormill::cluster::Encryption;
 use rumormill::node::is_on_network;
 
 use super::Settings;
 
 /// How to encrypt a cluster. An operator should need no other text.
 const KEY_RECIPE: &str = "run `rumormill keygen group.key` on one host, copy that file to the others with \
-                          `scp -p`, and start every node with --key-file group.key";
+                          `scp -p`, and start every node with --key-file group.key and with --join for the address of \
+                          another";
 
-/// Refuses a node that any host could join.
+/// Refuses a node that any host could join, and handlers that any user of this host could run.
 pub(super) fn check_key(settings: &Settings, has_secret: bool) -> Result<()> {
+    if has_secret || settings.insecure {
+        return Ok(());
+    }
     ensure!(
-        has_secret || settings.insecure || !is_on_network(settings.bind),
-        "other hosts can reach {}, and the node has no key; {KEY_RECIPE}. To let any host read and change the \
-         cluster's data instead, set `insecure` (--insecure)",
+        !is_on_network(settings.bind),
+        "other hosts can reach {}, and the node has no key or certificates; {KEY_RECIPE}. To let any host read and \
+         change the cluster's data instead, set `insecure` (--insecure)",
         settings.bind
+    );
+    ensure!(
+        settings.handlers.is_empty(),
+        "the node has handlers but accepts unencrypted traffic, so any user of this host could run them; {KEY_RECIPE}. \
+         To let anybody run them instead, set `insecure` (--insecure)"
     );
     Ok(())
 }
 
-/// Refuses handlers that a stranger could run. On the loopback, every user of the host is such a stranger.
-pub(super) fn check_handlers(settings: &Settings, accepts_plaintext: bool) -> Result<()> {
+/// Refuses handlers while a node with a key still accepts strangers.
+pub(super) fn check_stage(settings: &Settings) -> Result<()> {
+    let is_staged = settings.keys.is_some()
+        && settings.tls.is_none()
+        && settings.config.encryption != Encryption::Require;
     ensure!(
-        settings.handlers.is_empty() || settings.insecure || !accepts_plaintext,
-        "the node has handlers but accepts unencrypted traffic, so any user who reaches its port could run them; \
-         {KEY_RECIPE}. Leave --encryption at `require`. To let anybody run them instead, set `insecure` (--insecure)"
+        settings.handlers.is_empty() || settings.insecure || !is_staged,
+        "the node has handlers but accepts unencrypted traffic, so anybody who reaches its port could run them; set \
+         --encryption require. To let anybody run them instead, set `insecure` (--insecure)"
     );
     Ok(())
 }
