@@ -103,8 +103,7 @@ fn a_node_that_lacks_keys_is_not_ready_and_exports_nothing() {
     let nodes = Nodes::of("kv-partial-http");
     let source = nodes.replica(&[]);
     source.ok(&format!("put long {}", "x".repeat(2000)));
-    // After each digest, the node counts as catching up for one stall timeout.
-    let arguments = ["--join", &source.at, "--map-capacity", "1kB", "--stall-timeout=12750ms"];
+    let arguments = ["--join", &source.at, "--map-capacity", "1kB"];
     let (_node, at, site) = server(&nodes, &arguments);
     nodes.wait_for(&at, "a full replica", |status| status["map"]["full"] == true);
     let (code, _, reason) = get(&site, "/ready");
