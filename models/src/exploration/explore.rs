@@ -243,6 +243,7 @@ pub(crate) fn search(
     if query.engine.is_symmetric() && needs_names {
         return Err(ExploreError::FairnessByName);
     }
+    query.engine.check_reduction()?;
     let mut search = match query.starts {
         Some(starts) => Search::new(query).begin_at(starts)?,
         None => Search::new(query).begin()?,

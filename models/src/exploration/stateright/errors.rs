@@ -28,6 +28,10 @@ impl Errors {
         expand().inspect_err(|message| _ = self.messages().insert(key.into(), message.clone()))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.messages().is_empty()
+    }
+
     fn messages(&self) -> MutexGuard<'_, Messages> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -21,6 +21,10 @@ impl Model for ErasedModel {
 
     fn init_states(&self) -> Vec<Encoded> {
         let first = self.errors().remembering(None, || {
+            // If this model has met the error itself, stateright must be able to take the steps to it again.
+            if self.errors().is_empty() {
+                self.engine().check_reduction().map_err(message)?;
+            }
             let first = self.engine().first_states().map_err(message)?;
             first.states().map(|state| self.representative(self.encoded(state))).collect()
         });

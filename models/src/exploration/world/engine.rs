@@ -131,6 +131,11 @@ impl Engine {
         self.rules.class_of(&mut self.steps(), &self.decoded(state))
     }
 
+    /// Fails if an earlier search has found that the reduction is unsound. Call this before each search.
+    pub(crate) fn check_reduction(&self) -> Result<(), WorldError> {
+        self.steps().renamed.refusal.clone().map_or(Ok(()), Err)
+    }
+
     /// Returns copies of the encoded state, each with one pair of interchangeable nodes swapped.
     /// The caller evaluates predicates on the copies, to detect any that depend on node names.
     pub(crate) fn swapped(&self, state: &[u8]) -> Result<Vec<Vec<u8>>, WorldError> {

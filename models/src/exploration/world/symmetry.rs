@@ -109,7 +109,10 @@ impl Rules {
         steps: &mut Steps,
         state: &State,
     ) -> Result<Class<'static>, WorldError> {
-        self.verify_alike(steps)?;
+        if let Err(error) = self.verify_alike(steps) {
+            steps.renamed.refusal.get_or_insert_with(|| error.clone());
+            return Err(error);
+        }
         if let Some(symmetry) = &self.symmetry {
             return Labelling::of(&symmetry.kinds, steps, state);
         }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use rumormill_core::{Context, Never, Protocol, Ticks};
 use rumormill_models::check::CheckError;
 use rumormill_models::explore::PropertyKind::{AlmostSurely, Always, Sometimes, Surely};
-use rumormill_models::explore::{MAX_PROPERTIES, Property, PropertyKind};
+use rumormill_models::explore::{Limits, MAX_PROPERTIES, Property, PropertyKind, explore};
 use rumormill_models::space::PropertyInfo;
 use rumormill_models::stateright::{ErasedModel, Search, SurelyModel};
-use rumormill_models::world::{Fault, Scheduler, Setting, group};
+use rumormill_models::world::{Fault, Scheduler, Setting, World, group};
 use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model};
@@ -142,6 +142,19 @@ fn an_error_of_the_world_fails_the_check() {
         }
         SurelyModel::new(model).checker().spawn_bfs().join().assert_any_discovery(COMPLETE);
     }
+}
+
+#[test]
+fn every_search_of_a_world_refuses_its_false_symmetry() {
+    let setting = Setting { symmetric: true, ..setting(Quirk::PrefersNodeOne) };
+    let world = World::new(setting).expect("a world");
+    let one = || vec![informed("one", Always, 1)];
+    let search = || explore(&world, &one(), Limits::default()).err().map(|it| it.to_string());
+    let first = search().expect("the protocol prefers a node");
+    for _ in 0..10 {
+        assert_eq!(search().as_ref(), Some(&first));
+    }
+    assert!(discovered(ErasedModel::of(&world, one())).contains(COMPLETE));
 }
 
 #[test]

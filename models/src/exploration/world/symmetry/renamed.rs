@@ -58,6 +58,8 @@ pub(crate) struct Renamed {
     /// The cached steps that still need a symmetry check. The check repeats a step with the nodes
     /// renamed, and compares the outcomes.
     pub(crate) unverified: Vec<(u32, NodeInput)>,
+    /// The first failure of that check. Each step is checked only once, so a later search would not notice it.
+    pub(crate) refusal: Option<WorldError>,
 }
 
 impl Renamed {
