@@ -83,6 +83,8 @@ pub struct Exploration {
     /// with [`Limits::first_refutation`], or if a limit is hit after an
     /// [invariant](PropertyKind::Always) was violated.
     pub verdicts: Vec<Verdict>,
+    /// Whether the graph has all reachable states.
+    is_complete: bool,
     /// The sending choices of the "eventually silent" properties, by their indices in `verdicts`.
     sending: BTreeMap<usize, Sending>,
     /// The world that was explored. `AssertUnwindSafe` is justified because the world is only read,
@@ -96,11 +98,12 @@ impl Exploration {
     ///
     /// Returns `None` if there is no such property, or if it cannot be decided:
     ///
+    /// - The exploration has ended early, so the graph is incomplete.
     /// - `notion` assumes fairness, which cannot be checked in a symmetric world.
     /// - A probability is known only as an interval, and the required threshold lies inside it.
     #[must_use]
     pub fn judge(&self, property: usize, notion: PropertyKind) -> Option<Verdict> {
-        if self.engine.is_symmetric() && notion.names_machines() {
+        if !self.is_complete || self.engine.is_symmetric() && notion.names_machines() {
             return None;
         }
         let name = self.verdicts.get(property)?.property;
@@ -437,7 +440,7 @@ impl<'a> Search<'a> {
         let graph = self.graph.finish(self.states);
         let verdicts = vec![self.query.verdict(&graph, index)?];
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration { graph, verdicts, sending: BTreeMap::new(), engine })
+        Ok(Exploration { graph, verdicts, is_complete: false, sending: BTreeMap::new(), engine })
     }
 
     fn finish(self) -> Result<Exploration, ExploreError> {
@@ -449,6 +452,6 @@ impl<'a> Search<'a> {
             (0..self.query.properties.len()).map(|index| self.query.verdict(&graph, index));
         let verdicts = verdicts.collect::<Result<_, _>>()?;
         let engine = AssertUnwindSafe(self.query.engine.clone());
-        Ok(Exploration { sending: BTreeMap::new(), graph, verdicts, engine })
+        Ok(Exploration { graph, verdicts, is_complete: true, sending: BTreeMap::new(), engine })
     }
 }

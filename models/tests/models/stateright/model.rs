@@ -158,6 +158,17 @@ fn every_search_of_a_world_refuses_its_false_symmetry() {
 }
 
 #[test]
+fn a_search_that_has_ended_early_judges_nothing_again() {
+    let world = World::new(setting(Quirk::None)).expect("a world");
+    let properties = [informed("one", Always, 1), informed("two", Always, 2)];
+    for (first_refutation, expected) in [(false, Some(true)), (true, None)] {
+        let limits = Limits { first_refutation, ..Limits::default() };
+        let explored = explore(&world, &properties, limits).expect("a small world");
+        assert_eq!(explored.judge(0, Always).map(|it| it.holds), expected);
+    }
+}
+
+#[test]
 fn flooding_surely_informs_all_unless_a_run_ends_or_loops_before() {
     assert_eq!(surely_counterexample(setting(Quirk::None)), None);
 
