@@ -156,15 +156,23 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
     ) {
         let mut next = ActorState::new(node, state.made_requests);
         next.notices.clone_from(&state.notices);
+        next.timers.clone_from(&state.timers);
+        if let Event::Timer(fired) = event {
+            next.timers.remove(fired);
+        }
         for effect in effects.drain() {
             match effect {
                 Effect::Send { to, message } => {
                     to.iter().for_each(|peer| out.send(peer.index().into(), message.clone()));
                 }
                 Effect::Arm { timer, .. } => {
+                    next.timers.insert(timer);
                     out.set_timer(ActorTimer::Protocol(timer), model_timeout());
                 }
-                Effect::Disarm { timer } => out.cancel_timer(ActorTimer::Protocol(timer)),
+                Effect::Disarm { timer } => {
+                    next.timers.remove(&timer);
+                    out.cancel_timer(ActorTimer::Protocol(timer));
+                }
                 Effect::Notify(notice) if (self.is_recorded)(&notice) => next.record(notice),
                 Effect::Notify(_) => {}
             }

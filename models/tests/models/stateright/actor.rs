@@ -219,6 +219,58 @@ fn eventually_can_fail_on_every_network() {
     }
 }
 
+/// Nodes 0 and 1 each ask node 2 once. Node 2 opens the election, and a timer that fires later makes a leader.
+#[derive(Clone, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Election {
+    is_open: bool,
+    leads: bool,
+}
+
+const ARBITER: ModelPeer = ModelPeer(2);
+
+impl Protocol<ModelPeer> for Election {
+    type Message = u32;
+    type Timer = ();
+    type Request = Never;
+    type Notice = Never;
+
+    fn on_start(&mut self, context: &mut Context<'_, ModelPeer, Self>) {
+        if context.me() != ARBITER {
+            context.set_timer(Ticks(1), ());
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, ModelPeer, Self>, (): ()) {
+        self.leads = self.is_open;
+        if !self.is_open {
+            context.send(0, &[ARBITER]);
+        }
+    }
+
+    fn on_message(&mut self, context: &mut Context<'_, ModelPeer, Self>, _: ModelPeer, _: u32) {
+        if context.me() == ARBITER && !self.is_open {
+            context.send_to_all(0);
+        }
+        self.is_open = true;
+    }
+}
+
+#[test]
+fn states_that_differ_only_in_who_has_a_timer_are_both_visited() {
+    for network in networks() {
+        let model = ActorModel::new((), ())
+            .actors(group(3, &Election::default()).into_iter().map(NodeActor::new))
+            .init_network(network)
+            .property(Expectation::Sometimes, "node 0 leads", |_, state| {
+                state.actor_states[0].node().protocol.leads
+            })
+            .property(Expectation::Sometimes, "node 1 leads", |_, state| {
+                state.actor_states[1].node().protocol.leads
+            });
+        model.checker().spawn_bfs().join().assert_properties();
+    }
+}
+
 /// An actor of the user's own, which asks node 0 for two rolls at once.
 struct Client;
 

@@ -1,5 +1,7 @@
 //! What stateright keeps of a [`NodeActor`](super::NodeActor): its state, its timers and its storage.
 
+use std::collections::BTreeSet;
+
 use rumormill_core::{Event, Node, Protocol};
 use serde::Serialize;
 
@@ -10,13 +12,15 @@ use crate::ModelPeer;
 pub struct ActorState<X: Protocol<ModelPeer>> {
     pub(super) node: Node<ModelPeer, X>,
     pub(super) notices: Vec<X::Notice>,
+    /// The armed timers. Stateright also has them, but its fingerprint does not tell which actor has a timer.
+    pub(super) timers: BTreeSet<X::Timer>,
     pub(super) made_requests: usize,
     pub(super) open_event: Option<Event<ModelPeer, X>>,
 }
 
 impl<X: Protocol<ModelPeer>> ActorState<X> {
     pub(super) fn new(node: Node<ModelPeer, X>, made_requests: usize) -> Self {
-        Self { node, notices: Vec::new(), made_requests, open_event: None }
+        Self { node, notices: Vec::new(), timers: BTreeSet::new(), made_requests, open_event: None }
     }
 
     /// The protocol's state and its view.
