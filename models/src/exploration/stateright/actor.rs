@@ -25,6 +25,9 @@ use crate::peer::LAST_INDEX;
 
 pub use state::{ActorState, ActorStorage, ActorTimer};
 
+/// The default of [`NodeActor::max_notices`]. It is small, since each sequence of notices is a state of its own.
+const MAX_NOTICES: usize = 8;
+
 /// A node as an actor of stateright's [`ActorModel`](stateright::actor::ActorModel).
 ///
 /// Stateright explores every outcome of every random draw. Any armed timer can fire at any time. The
@@ -79,6 +82,7 @@ pub struct NodeActor<X: Protocol<ModelPeer>> {
     node: Node<ModelPeer, X>,
     requests: Vec<X::Request>,
     is_recorded: fn(&X::Notice) -> bool,
+    max_notices: usize,
     /// Stores and recovers the state. Present if the protocol is durable.
     codec: Option<Codec<X>>,
 }
@@ -93,7 +97,13 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
     /// An actor that starts and restarts as this node. [`group`](crate::world::group) creates nodes
     /// that know each other.
     pub fn new(node: Node<ModelPeer, X>) -> Self {
-        Self { node, requests: Vec::new(), is_recorded: |_| true, codec: None }
+        Self {
+            node,
+            requests: Vec::new(),
+            is_recorded: |_| true,
+            max_notices: MAX_NOTICES,
+            codec: None,
+        }
     }
 
     /// Adds requests, which the node gets in this order. Each is made once, at any time at which the
@@ -107,6 +117,13 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
     /// no property reads saves states.
     pub fn record_notices(mut self, is_recorded: fn(&X::Notice) -> bool) -> Self {
         self.is_recorded = is_recorded;
+        self
+    }
+
+    /// Records at most this many [notices](ActorState::notices). A property that reads the notices of a node with
+    /// more fails the check. Default: 8.
+    pub fn max_notices(mut self, notices: usize) -> Self {
+        self.max_notices = notices;
         self
     }
 
@@ -173,7 +190,9 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
                     next.timers.remove(&timer);
                     out.cancel_timer(ActorTimer::Protocol(timer));
                 }
-                Effect::Notify(notice) if (self.is_recorded)(&notice) => next.record(notice),
+                Effect::Notify(notice) if (self.is_recorded)(&notice) => {
+                    next.record(notice, self.max_notices)
+                }
                 Effect::Notify(_) => {}
             }
         }

@@ -109,7 +109,8 @@ fn alone<X: Protocol<ModelPeer>>(protocol: X) -> NodeActor<X> {
 
 /// Two nodes that exchange rolls for ever.
 fn exchange(faces: u32, network: Network<u32>) -> ActorModel<NodeActor<Dice>> {
-    let mut actors = group(2, &Dice { faces }).into_iter().map(NodeActor::new);
+    let mut actors =
+        group(2, &Dice { faces }).into_iter().map(|it| NodeActor::new(it).max_notices(2));
     let first = actors.next().expect("two nodes").requests([()]);
     ActorModel::new((), ()).actor(first).actors(actors).init_network(network)
 }
@@ -144,14 +145,11 @@ fn endless_draws_and_notices_have_finitely_many_states_on_every_network() {
     const TOO_MANY: usize = 1_000_000;
     for network in networks() {
         for loss in [LossyNetwork::No, LossyNetwork::Yes] {
-            let model = exchange(2, network.clone())
-                .lossy_network(loss)
-                .property(Expectation::Always, "at most two of each notice", |_, state| {
-                    state.actor_states.iter().all(|it| it.notices().len() <= 4)
-                })
-                .property(Expectation::Sometimes, "both outcomes, twice", |_, state| {
-                    state.actor_states[1].notices() == [1, 0, 0, 1]
-                });
+            let model = exchange(2, network.clone()).lossy_network(loss).property(
+                Expectation::Always,
+                "visits all states",
+                |_, _| true,
+            );
             let checker = model.checker().target_state_count(TOO_MANY).spawn_bfs().join();
             assert!(checker.state_count() < TOO_MANY, "{network:?}");
             checker.assert_properties();
@@ -160,10 +158,16 @@ fn endless_draws_and_notices_have_finitely_many_states_on_every_network() {
 }
 
 #[test]
-fn notices_keep_the_first_and_the_latest_of_equal_ones() {
-    let actor = alone(Sum::default()).requests([1, 2, 1, 2, 1, 3]);
-    assert_eq!(last_notices(actor.clone()), [1, 2, 2, 1, 3]);
-    assert_eq!(last_notices(actor.record_notices(|it| *it != 2)), [1, 1, 3]);
+fn notices_are_exact_up_to_their_limit() {
+    let actor = alone(Sum::default()).requests([1, 2, 1, 2, 1, 3]).max_notices(6);
+    assert_eq!(last_notices(actor.clone()), [1, 2, 1, 2, 1, 3]);
+    assert_eq!(last_notices(actor.record_notices(|it| *it != 2)), [1, 1, 1, 3]);
+}
+
+#[test]
+#[should_panic(expected = "node 0 has had too many notices")]
+fn notices_beyond_their_limit_cannot_be_read() {
+    last_notices(alone(Sum::default()).requests([1, 2, 1]).max_notices(2));
 }
 
 #[test]

@@ -11,7 +11,8 @@ use crate::ModelPeer;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ActorState<X: Protocol<ModelPeer>> {
     pub(super) node: Node<ModelPeer, X>,
-    pub(super) notices: Vec<X::Notice>,
+    /// `None` once there have been too many. A node that notifies for ever thus has finitely many states.
+    pub(super) notices: Option<Vec<X::Notice>>,
     /// The armed timers. Stateright also has them, but its fingerprint does not tell which actor has a timer.
     pub(super) timers: BTreeSet<X::Timer>,
     pub(super) made_requests: usize,
@@ -20,7 +21,13 @@ pub struct ActorState<X: Protocol<ModelPeer>> {
 
 impl<X: Protocol<ModelPeer>> ActorState<X> {
     pub(super) fn new(node: Node<ModelPeer, X>, made_requests: usize) -> Self {
-        Self { node, notices: Vec::new(), timers: BTreeSet::new(), made_requests, open_event: None }
+        Self {
+            node,
+            notices: Some(Vec::new()),
+            timers: BTreeSet::new(),
+            made_requests,
+            open_event: None,
+        }
     }
 
     /// The protocol's state and its view.
@@ -31,11 +38,17 @@ impl<X: Protocol<ModelPeer>> ActorState<X> {
 
     /// The node's notices since its latest start, in order.
     ///
-    /// Of equal notices, only the first and the latest are listed. So a property can detect a repeated
-    /// notice, but a node that repeats notices for ever still has finitely many states.
+    /// # Panics
+    /// If there have been more than [`max_notices`](super::NodeActor::max_notices). That fails the check, which
+    /// could otherwise pass without having seen them.
     #[must_use]
     pub fn notices(&self) -> &[X::Notice] {
-        &self.notices
+        self.notices.as_deref().unwrap_or_else(|| {
+            panic!(
+                "{} has had too many notices; raise `max_notices`, or narrow `record_notices`",
+                self.node.me()
+            )
+        })
     }
 
     /// The number of [requests](super::NodeActor::requests) that the node has handled, including those
@@ -55,12 +68,11 @@ impl<X: Protocol<ModelPeer>> ActorState<X> {
         self.open_event.as_ref()
     }
 
-    pub(super) fn record(&mut self, notice: X::Notice) {
-        let mut equal = self.notices.iter().enumerate().filter(|(_, it)| **it == notice);
-        if let Some((latest, _)) = equal.nth(1) {
-            self.notices.remove(latest);
+    pub(super) fn record(&mut self, notice: X::Notice, limit: usize) {
+        match &mut self.notices {
+            Some(notices) if notices.len() < limit => notices.push(notice),
+            _ => self.notices = None,
         }
-        self.notices.push(notice);
     }
 }
 
