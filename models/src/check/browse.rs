@@ -27,7 +27,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///
     /// Stateright decides `always`, `sometimes` and `linearizable`. As in `explore`, the protocol must also
     /// keep the rules of hosting, and some run must make all requests and answer all calls. The liveness
-    /// properties need fairness, so [`undecided`](ErasedModel::undecided) lists them.
+    /// properties need fairness, so they fail stateright's check unless you
+    /// [skip them](ErasedModel::skip_undecided).
     ///
     /// # Errors
     /// - A setting is invalid, or the check assumes [`Delays::Short`](super::Delays::Short).

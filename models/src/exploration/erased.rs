@@ -28,6 +28,8 @@ pub struct ErasedModel {
     tests: Tests,
     /// The errors that stateright has met.
     errors: Errors,
+    /// Whether stateright may leave out the properties that it cannot decide.
+    pub(crate) skips_undecided: bool,
 }
 
 impl ErasedModel {
@@ -50,7 +52,13 @@ impl ErasedModel {
     ) -> Self {
         let infos = PropertyInfo::by(&properties).into();
         let tests = World::tests(properties.into_iter().map(|property| property.holds));
-        Self { engine: world.engine().clone(), properties: infos, tests, errors: Errors::default() }
+        Self {
+            engine: world.engine().clone(),
+            properties: infos,
+            tests,
+            errors: Errors::default(),
+            skips_undecided: false,
+        }
     }
 
     /// Like [`of`](Self::of), for shared properties.
@@ -68,6 +76,7 @@ impl ErasedModel {
             properties: PropertyInfo::by(properties).into(),
             tests,
             errors: Errors::default(),
+            skips_undecided: false,
         }
     }
 

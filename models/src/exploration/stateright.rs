@@ -10,7 +10,7 @@
 //! | that our checker counts the same states as stateright, with the same safety verdicts | [`second_opinion`] |
 //!
 //! Stateright decides no property that needs fairness or probabilities.
-//! [`ErasedModel::undecided`] names what it leaves out.
+//! Such a property fails the check, unless you call [`ErasedModel::skip_undecided`].
 
 mod actor;
 mod errors;
@@ -134,7 +134,7 @@ impl ErasedModel {
     /// found.
     #[must_use]
     pub fn answered_watched(&self, search: Search, watch: &mut dyn FnMut(usize)) -> CrossCheck {
-        let checker = self.clone().checker();
+        let checker = self.clone().skip_undecided().checker();
         match search {
             Search::Breadth => results(self.claims(), &joined(checker.spawn_bfs(), watch)),
             Search::Depth => results(self.claims(), &joined(checker.spawn_dfs(), watch)),
@@ -143,7 +143,7 @@ impl ErasedModel {
 
     /// Serves stateright's Explorer at the address, for as long as the process runs.
     pub fn served(self, at: SocketAddr) {
-        self.checker().serve(at);
+        self.skip_undecided().checker().serve(at);
     }
 }
 

@@ -154,6 +154,10 @@ impl Decides for SurelyModel {
         }
     }
 
+    fn skips_undecided(&self) -> bool {
+        self.world.skips_undecided
+    }
+
     fn is_error(state: &SurelyState) -> bool {
         state.current().is_some_and(Encoded::is_error)
     }
@@ -228,7 +232,11 @@ impl fmt::Debug for SurelyStep {
 pub fn check_surely(world: &ErasedModel, goal: usize) -> CrossCheck {
     let PropertyInfo { name, notion } = world.claims()[goal];
     assert_eq!(notion, PropertyKind::Surely, "the kind of `{name}`");
-    let model = SurelyModel { world: world.clone(), goals: vec![goal], checks_safety: false };
+    let model = SurelyModel {
+        world: world.clone().skip_undecided(),
+        goals: vec![goal],
+        checks_safety: false,
+    };
     let builder = model.checker().finish_when(HasDiscoveries::AnyFailures);
     let checker = joined(builder.spawn_bfs(), &mut |_| {});
     let verdicts = vec![(name, checker.discoveries().is_empty())];

@@ -12,8 +12,8 @@ use crate::property::PropertyInfo;
 use crate::world::WorldError::{NamesMatter, OrderMatters};
 use crate::world::{Successors, WorldError};
 
-/// Stateright decides the `Always` and `Sometimes` properties, and
-/// [`undecided`](ErasedModel::undecided) names the others. A
+/// Stateright decides the `Always` and `Sometimes` properties. The [others](ErasedModel::undecided) fail
+/// the check, unless they are [skipped](ErasedModel::skip_undecided). A
 /// [`WorldError`] violates the added invariant "every state was visited".
 impl Model for ErasedModel {
     type State = Encoded;
@@ -83,6 +83,10 @@ impl Decides for ErasedModel {
         }
     }
 
+    fn skips_undecided(&self) -> bool {
+        self.skips_undecided
+    }
+
     fn is_error(state: &Encoded) -> bool {
         state.is_error()
     }
@@ -97,6 +101,14 @@ impl ErasedModel {
     #[must_use]
     pub fn undecided(&self) -> Vec<PropertyInfo> {
         properties::undecided(self)
+    }
+
+    /// Lets stateright's check pass without the [undecided](Self::undecided) properties. By default, they
+    /// violate an added invariant. This also holds for a [`SurelyModel`](super::SurelyModel) of this model.
+    #[must_use]
+    pub fn skip_undecided(mut self) -> Self {
+        self.skips_undecided = true;
+        self
     }
 
     /// Whether the property with this index holds in the state; false if there is no such property.

@@ -10,6 +10,9 @@ use crate::property::PropertyInfo;
 /// visit every state. Without it, stateright would stop as soon as all real properties were decided.
 pub(super) const COMPLETE: &str = "every state was visited";
 
+/// The name of the invariant that every state violates if the model would silently leave a property out.
+const DECIDED: &str = "stateright can decide every property; see `undecided` and `skip_undecided`";
+
 /// A stateright model that decides some of a world's properties.
 pub(super) trait Decides: Model {
     /// All properties of the world.
@@ -22,11 +25,23 @@ pub(super) trait Decides: Model {
     /// is a `Sometimes` property.
     fn discovers(&self, property: usize, state: &Self::State) -> bool;
 
+    /// Whether the caller accepts that some properties are not decided.
+    fn skips_undecided(&self) -> bool;
+
     fn is_error(state: &Self::State) -> bool;
 }
 
-/// The properties for stateright, followed by [`COMPLETE`].
+/// The properties for stateright, followed by [`DECIDED`] if that is violated.
 pub(super) fn asked<M: Decides>(model: &M) -> Vec<Property<M>> {
+    let mut properties = decidable(model);
+    if !model.skips_undecided() && !undecided(model).is_empty() {
+        properties.push(Property::always(DECIDED, |_, _| false));
+    }
+    properties
+}
+
+/// The properties of the kinds that the model decides, followed by [`COMPLETE`].
+fn decidable<M: Decides>(model: &M) -> Vec<Property<M>> {
     let claims = model.claims().iter().zip(conditions());
     let asked = claims.filter(|(claim, _)| M::decides(claim.notion)).map(|(claim, condition)| {
         let expectation = match claim.notion {
@@ -41,7 +56,7 @@ pub(super) fn asked<M: Decides>(model: &M) -> Vec<Property<M>> {
 
 /// The properties that stateright is not asked, or cannot tell apart because they share a name.
 pub(super) fn undecided<M: Decides>(model: &M) -> Vec<PropertyInfo> {
-    let asked = asked(model);
+    let asked = decidable(model);
     let is_decided = |index: usize, claim: &PropertyInfo| {
         let is_unique = asked.iter().filter(|it| it.name == claim.name).count() == 1;
         index < MAX_PROPERTIES && M::decides(claim.notion) && is_unique

@@ -120,7 +120,10 @@ fn stateright_decides_as_many_properties_as_our_checker() {
     let property = |index| informed(name(index), Always, 1 + index % 2);
     let model = model(setting(Quirk::None), (0..=MAX_PROPERTIES).map(property).collect());
     assert_eq!(names(model.undecided()), [name(MAX_PROPERTIES)]);
-    assert_eq!(discovered(model), (1..MAX_PROPERTIES).step_by(2).map(name).collect());
+    assert_eq!(
+        discovered(model.skip_undecided()),
+        (1..MAX_PROPERTIES).step_by(2).map(name).collect()
+    );
 }
 
 #[test]
@@ -213,7 +216,8 @@ fn a_cluster_check_hands_out_its_model() -> Result<(), CheckError> {
     let check = check.in_flight(2);
     let model = check.stateright_model()?;
     assert_eq!(names(model.undecided()), ["fair", "random", "silent"]);
-    model.checker().spawn_bfs().join().assert_properties();
+    assert!(discovered(model.clone()).iter().any(|it| it.contains("skip_undecided")));
+    model.skip_undecided().checker().spawn_bfs().join().assert_properties();
 
     let check = check.always("agree", |cluster| cluster.agree_on(|it| it.informed));
     assert!(discovered(check.stateright_model()?).contains("agree"));
