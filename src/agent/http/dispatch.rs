@@ -183,7 +183,9 @@ async fn ready(service: &Service) -> Response {
             "the node's certificate is revoked or has expired; install a new one"
         }
         (Err(_), _) => "no other node of the cluster answers",
-        (Ok(()), map) if map.full && !map.has_copy => "the map does not fit into the node",
+        (Ok(()), map) if map.full && (map.catching_up || !map.has_copy) => {
+            "the map does not fit into the node"
+        }
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), _) if service.cluster.links().is_empty() => MAY_BE_FOUND,
         (Ok(()), _) => COPYING,
