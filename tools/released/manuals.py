@@ -15,6 +15,7 @@ Left out are examples/service.py, the JavaScript of examples/platforms, and the 
 import argparse
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -97,9 +98,10 @@ def check_pages() -> Results:
     reference = [line[len("//! ") :] for line in lines if line.startswith("//!")]
     (COPY / "reference.md").write_text("\n".join(reference))
     pages = [COPY / "README.md", COPY / "reference.md", *sorted(COPY.glob("docs/*.md"))]
+    paths = [str(page.relative_to(COPY)) for page in pages]
     modules = [
-        f'#[doc = include_str!("{page.relative_to(COPY)}")] mod {page.stem.replace("-", "_")} {{}}'
-        for page in pages
+        f'#[doc = include_str!("{path}")] mod {re.sub("[^a-z]", "_", path.lower())} {{}}'
+        for path in paths
     ]
     (COPY / "pages.rs").write_text("\n".join(modules))
     # The reference hides some blocks behind this feature.
