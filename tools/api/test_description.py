@@ -38,7 +38,7 @@ class Description(unittest.TestCase):
 
     def test_streams_have_described_events(self) -> None:
         agent, other = cluster(self, 2)
-        schema = schemathesis.openapi.from_url(f"{agent.url}/openapi.json")
+        schema = schemathesis.openapi.from_dict(agent.ask("GET", "/openapi.json").json())
         streams = {
             path: agent.ask("GET", path.format(name="a", pattern="a"), stream=True)
             for path in STREAMS
