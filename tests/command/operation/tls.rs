@@ -192,7 +192,8 @@ fn tls_counts_as_encryption_and_needs_all_its_settings() {
     assert!(valid.code == Some(0) && !valid.err.contains("without a key"), "{valid:?}");
     assert!(valid.out.contains("transport = \"tcp\""), "{valid:?}");
     for (settings, error) in [
-        (open, "the node has handlers"),
+        (open, "the node has no key or certificates"),
+        ("--config node.toml", "the node has handlers"),
         ("--tls-cert a.crt --tls-key a.key", "also needs --tls-ca and --tls-name"),
         ("--tls-crl all.crl", "also needs --tls-cert"),
         (&format!("{tls} --transport udp"), "TLS needs TCP"),
