@@ -68,6 +68,7 @@ BUGS = {
         "cluster/lifecycle/shortfall.rs",
         "lifecycle.view.config.scheduler == Some(Scheduler::PartialSeeds)",
         "false",
+        search="--seed=1666",
     ),
     "an-unaware-publisher-leaves-no-gap": Bug(
         "cluster/services/topics/doubts.rs", "*known < established", "false"
