@@ -61,9 +61,9 @@ struct Invented {
 }
 
 impl Invented {
-    fn new(me: SocketPeer, contact: SocketPeer) -> Self {
+    fn new(me: SocketPeer, contact: SocketPeer, seed: u64) -> Self {
         let node = member(me, Some(contact));
-        let random = FromRng(Xoshiro256PlusPlus::seed_from_u64(me.address().port().into()));
+        let random = FromRng(Xoshiro256PlusPlus::seed_from_u64(seed));
         Self { node, random, armed: Vec::new() }
     }
 
@@ -128,7 +128,8 @@ async fn forge_members(keys: Option<KeyRing>) -> (Vec<Victim>, Vec<usize>) {
     let (forged, target) = (victims[0].peer, group[0].peer());
     // The attacker also simulates the target, and so knows what to send.
     let members = victims.iter().map(|victim| victim.peer).chain([target]);
-    let mut members: Vec<_> = members.map(|me| Invented::new(me, forged)).collect();
+    let mut members: Vec<_> =
+        members.zip(0..).map(|(me, seed)| Invented::new(me, forged, seed)).collect();
     for member in &mut members {
         member.handle(Event::Start);
     }
