@@ -64,6 +64,33 @@ BUGS = {
     "a-departure-counts-at-once": Bug(
         "cluster/lifecycle/counts.rs", "self.fading(members)", "0"
     ),
+    "a-minority-lets-members-expire": Bug(
+        "cluster/lifecycle/expiry.rs", "2 * live <= self.peak", "false", search="--seed=126"
+    ),
+    "no-member-expires": Bug(
+        "cluster/lifecycle/expiry.rs", "2 * live <= self.peak", "true", search="--seed=126"
+    ),
+    "a-moved-founder-confirms-alone": Bug(
+        "cluster/lifecycle/view.rs", "self.may_have_moved()", "false", search="--seed=76"
+    ),
+    "a-lone-founder-waits-for-ever": Bug(
+        "cluster/lifecycle/view.rs",
+        "view.running_time < view.config.probe_interval() * LOOKUP_INTERVALS",
+        "true",
+        search="--seed=176",
+    ),
+    "a-cut-off-holder-answers": Bug(
+        "cluster/services/placement/serving.rs",
+        "participants.failed > participants.live().count()",
+        "false",
+        search="--seed=26",
+    ),
+    "one-failure-stops-the-holders": Bug(
+        "cluster/services/placement/serving.rs",
+        "participants.failed > participants.live().count()",
+        "participants.failed > 0",
+        search="--seed=26",
+    ),
     "the-forgotten-lower-the-floor": Bug(
         "cluster/lifecycle/shortfall.rs",
         "lifecycle.view.config.scheduler == Some(Scheduler::PartialSeeds)",
@@ -364,6 +391,10 @@ HOST_BUGS = {
 
 # Each bug follows a part of the name of the test in stress/regressions.rs that must catch it.
 REGRESSIONS = {
+    "any-decision-to-forget-counts-at-once": (
+        "a_node_that_lacks_the_live_members",
+        Bug("cluster/lifecycle/wire.rs", "list.digest() == digest", "true"),
+    ),
     "a-first-change-reports-no-gap": (
         "a_delayed_first_subscription_learns_of_its_gap",
         Bug("protocols/topics/publishing.rs", "version == 1", "false"),

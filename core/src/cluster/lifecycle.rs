@@ -364,11 +364,13 @@ impl Lifecycle {
             transport.send(
                 view.now,
                 &Vec::from_iter(view.neighbors()),
-                Frame::Machine(departure(some)),
+                Frame::Machine(wire::announcement(view, some)),
             );
         }
-        let forgotten = members.iter().filter(|it| it.incarnation.is_none());
-        forgotten.for_each(|it| self.request(view, transport, Request::Forget(it.id)));
+        for forgotten in members.iter().filter(|it| it.incarnation.is_none()) {
+            self.connectivity.fading.dismiss(forgotten.id);
+            self.request(view, transport, Request::Forget(forgotten.id));
+        }
     }
 
     /// Extracts the life cycle's events from a membership message. Returns whether the member list
@@ -392,7 +394,15 @@ impl Lifecycle {
                 self.request(view, transport, Request::Overwritten(member));
             }
         }
-        wire::departures(message).for_each(|request| self.request(view, transport, request));
+        let has_same_members = wire::take_agreement(view, message);
+        for request in wire::departures(message) {
+            if let Request::Forget(member) = request
+                && has_same_members
+            {
+                self.connectivity.fading.dismiss(member);
+            }
+            self.request(view, transport, request);
+        }
         let Some(event) = wire::read(view, from, message) else { return true };
         if let Event::Message { message: lifecycle::Message::Announce, .. } = event {
             transport.paths.open(view.now, from);

@@ -64,6 +64,8 @@ counters! {
     FreshAgain: "maps checked on turning fresh after an outage",
     MarkedStale: "answers of cut-off nodes checked",
     StarvationJudged: "majorities checked beside starved members",
+    ExpiryJudged: "majorities checked for the expiry of a cut-off minority",
+    CallsBesideFragment: "shard calls checked beside a cut-off minority",
     Recovered: "members recovered",
     Separation: "long separations reported",
     Indirect: "acknowledgements through another member",

@@ -12,6 +12,7 @@ mod addresses;
 mod churn;
 pub(super) mod driver;
 pub(super) mod enumeration;
+mod fragments;
 mod hosted;
 mod isolation;
 mod lingering;
@@ -124,6 +125,11 @@ impl Scenario {
         // Another seed in 50 tests a minority that is paused again and again.
         if seed % 50 == 46 {
             draw.starve_minority();
+            return draw.scenario;
+        }
+        // Another seed in 50 tests a minority that could mistake itself for the cluster.
+        if seed % 50 == 26 {
+            draw.fragments(seed / 50);
             return draw.scenario;
         }
         draw.scenario.checks_availability = [4, 7].contains(&(seed % 10));

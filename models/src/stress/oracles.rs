@@ -17,6 +17,7 @@ mod catching_up;
 mod confirmation;
 pub(crate) mod convergence;
 pub(crate) mod exits;
+pub(crate) mod fragments;
 pub(crate) mod freshness;
 pub(crate) mod history;
 pub(crate) mod isolation;

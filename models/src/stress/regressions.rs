@@ -6,8 +6,12 @@
 
 use std::time::Duration;
 
+use rumormill_core::cluster::Scheduler;
+
 use super::Scenario;
-use super::scenario::{Action, Burst, Fault, Load, Reader, Sharding, Step, Style, TOPICS, Writes};
+use super::scenario::{
+    Action, Burst, Fault, Listing, Load, Reader, Sharding, Step, Style, TOPICS, Writes,
+};
 
 const START: Action = Action::Start { moves: false };
 
@@ -236,4 +240,32 @@ fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
 #[test]
 fn a_restarted_node_finds_a_source_that_is_catching_up_itself() {
     assert!(count(&Scenario::draw(810_377), "first synchronisations judged") > 0);
+}
+
+/// As the partition heals, one node of the smaller side meets the larger side, and forgets the members that have
+/// left it. The other node of the smaller side hears of that decision first.
+#[test]
+fn a_node_that_lacks_the_live_members_of_a_decision_gains_no_majority_by_it() {
+    const MOVE: Action = Action::Start { moves: true };
+    let steps = [
+        (10_000, 0, network(Fault::Loss { percent: 5 }, 49_689)),
+        (39_745, 3, partition(&[4], 41_217)),
+        (39_752, 1, Action::Leave),
+        (47_628, 1, MOVE),
+        (47_629, 2, Action::Leave),
+        (54_689, 2, MOVE),
+    ];
+    let mut scenario = Scenario {
+        seed: 19_066,
+        latency: Duration::from_millis(20),
+        listing: Listing { lag: Duration::from_secs(30), keeps_crashed: false },
+        is_encrypted: true,
+        renames: true,
+        checks_availability: true,
+        driver: Style::Poll,
+        ..scenario(5, steps)
+    };
+    scenario.config.scheduler = Some(Scheduler::CompleteSeeds);
+    scenario.config.expected_size = Some(1);
+    assert!(count(&scenario, "datagrams dropped by a partition") > 0);
 }

@@ -33,6 +33,8 @@ pub struct Scenario {
     /// Whether the only seed address is a load balancer in front of all nodes. All nodes then count
     /// as seed nodes.
     pub(super) has_virtual_seed: bool,
+    /// Whether the members know node 0 by a host name, which follows it with the lag of the `listing`.
+    pub(super) has_named_seed: bool,
     pub(super) config: Config,
     pub(super) driver: Style,
     /// Whether the nodes stop by `leave`, which has no firm deadline.
@@ -44,6 +46,8 @@ pub struct Scenario {
     pub(super) checks_availability: bool,
     /// Whether all steps are pauses, during which the other members must stay fresh.
     pub(super) checks_starvation: bool,
+    /// Whether the only fault is one partition or one restart, during which only a majority may speak for the cluster.
+    pub(super) checks_fragments: bool,
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
@@ -76,7 +80,7 @@ pub struct Scenario {
     pub(super) steps: Vec<Step>,
 }
 
-/// How the scheduler lists its processes, if the nodes have complete seeds.
+/// How the scheduler lists its processes, if the nodes have complete seeds or a named seed.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub(crate) struct Listing {
     /// How far the list is out of date.
@@ -264,6 +268,7 @@ impl Scenario {
             seeds: 1,
             is_chained: false,
             has_virtual_seed: false,
+            has_named_seed: false,
             config: Config::default(),
             driver: Style::Plain,
             drains: false,
@@ -271,6 +276,7 @@ impl Scenario {
             listing: Listing::default(),
             checks_availability: false,
             checks_starvation: false,
+            checks_fragments: false,
             is_encrypted: false,
             has_drift: false,
             has_port_mapping: false,
@@ -419,6 +425,12 @@ impl fmt::Display for Scenario {
         write!(f, "{} nodes, {key}, with a latency of {:?}; ", self.nodes, self.latency)?;
         match self.seeds {
             _ if self.has_virtual_seed => writeln!(f, "a load balancer is the seed of all")?,
+            1 if self.has_named_seed => writeln!(
+                f,
+                "a name that lags by {:?} leads to the seed {}",
+                self.listing.lag,
+                self.name(0)
+            )?,
             1 => writeln!(f, "{} is the seed of the others", self.name(0))?,
             seeds if self.first_number > 0 => {
                 writeln!(f, "{} are the seeds of all", self.names(&Vec::from_iter(0..seeds)))?

@@ -39,7 +39,7 @@ use self::process::{Pid, State};
 use self::traffic::Datagram;
 use self::workload::load::WARM_UP;
 use super::hosted::Monitor;
-use super::oracles::{Oracles, limits, membership, pruning, starvation, transport};
+use super::oracles::{Oracles, fragments, limits, membership, pruning, starvation, transport};
 use super::scenario::Action;
 use super::violation::Verdict;
 use super::{Invariant, Run, Scenario, Violation};
@@ -229,9 +229,11 @@ impl<'a> ClusterSim<'a> {
     fn audit(&mut self) -> Verdict {
         let Self { cluster, oracles, .. } = self;
         cluster.schedule(cluster.now + AUDIT_INTERVAL, Due::Audit);
+        cluster.follow_named_seed();
         let members: Vec<_> = cluster.members().collect();
         limits::check(cluster)?;
-        pruning::check_majorities(cluster)?;
+        fragments::check_majorities(cluster)?;
+        members.iter().try_for_each(|pid| fragments::check_larger_side(cluster, *pid))?;
         pruning::check_floor(cluster)?;
         starvation::check(cluster)?;
         members.iter().try_for_each(|pid| transport::check(cluster, *pid))?;

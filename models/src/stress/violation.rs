@@ -100,7 +100,8 @@ pub enum Invariant {
     Availability,
     /// A member that leaves in order is not listed as failed.
     Leave,
-    /// With complete seeds, only dead members are forgotten as unlisted, and at most one side has a majority.
+    /// At most one side of a partition has a majority, and only that side keeps running calls on its shards. With
+    /// complete seeds, only dead members are forgotten as unlisted.
     Majority,
     /// Members that form a majority, and reach each other throughout, stay fresh beside a minority
     /// that is paused again and again.

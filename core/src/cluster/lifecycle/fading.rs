@@ -1,8 +1,10 @@
 //! Keeps a failed member in the count for a while after gossip says that it has left.
 //!
 //! When a partition heals, the smaller side can hear of the other side's departures before it hears of the
-//! members that run there. It would count a majority in between. A member that this node's own side has
-//! forgotten does not fade, since that decision is announced to each live member.
+//! members that run there. It would count a majority in between.
+//!
+//! A member does not fade if this node has forgotten it, or has that decision from a node with the same live
+//! members. Another node may have decided with members of the other side, of which this node has yet to hear.
 
 use alloc::collections::BTreeMap;
 
@@ -31,6 +33,11 @@ impl Fading {
         self.failed.extend(failed.map(|id| (id, MERGING_INTERVALS)));
     }
 
+    /// Stops counting a member that has been forgotten.
+    pub(super) fn dismiss(&mut self, member: SocketPeer) {
+        self.failed.remove(&member);
+    }
+
     /// An upper bound on the number of members that were failed or fading at the latest review.
     pub(super) fn most(&self) -> u32 {
         self.failed.len() as u32
@@ -42,6 +49,6 @@ impl LifecycleView<'_> {
     pub(super) fn fading(self, members: &[Member]) -> u32 {
         let was_failed = |it: &&Member| self.connectivity.fading.failed.contains_key(&it.id);
         let left = self.current(members).filter(|it| it.state == MemberState::Left);
-        left.filter(was_failed).filter(|it| !self.machine.forgotten.contains(&it.id)).count() as u32
+        left.filter(was_failed).count() as u32
     }
 }

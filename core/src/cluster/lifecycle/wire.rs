@@ -17,6 +17,7 @@
 //! | `Flush`, `Flushed` | the acknowledgement request of a confirmation, and its acknowledgement |
 
 use alloc::vec::Vec;
+use core::mem;
 
 use super::{LifecycleView, Machine};
 use crate::cluster::view::NodeView;
@@ -126,8 +127,37 @@ pub(super) fn departures(message: &ListMessage) -> impl Iterator<Item = Request<
 /// Builds the announcement that these members have left. The membership protocol accepts it if the
 /// sender is one of these members, or is live.
 pub(crate) fn departure(members: &[Member]) -> cluster::Message {
-    let record = |it: &Member| Record::new(it.id, it.incarnation.unwrap_or_default(), State::Left);
-    list_message(Kind::News, members.iter().map(record).collect())
+    list_message(Kind::News, members.iter().map(left).collect())
+}
+
+/// Like [`departure`], for other nodes. If it forgets a member, it has the digest of this node's live members.
+pub(super) fn announcement(view: &NodeView, members: &[Member]) -> cluster::Message {
+    let records = members.iter().map(left).collect();
+    let mut message = ListMessage { kind: Kind::News, digest: 0, records };
+    if let Some(list) = view.list().filter(|_| forgets(&message)) {
+        message.digest = list.digest();
+    }
+    Neighbors(List(message))
+}
+
+/// Whether a message forgets members, and its sender has the same live members as this node. Release 0.1.7 sends
+/// no digest, and is taken to agree.
+///
+/// Removes the digest from such a message. Otherwise many members could copy the sender's list at once.
+pub(super) fn take_agreement(view: &NodeView, message: &mut ListMessage) -> bool {
+    if !forgets(message) {
+        return false;
+    }
+    let digest = mem::take(&mut message.digest);
+    digest == 0 || view.list().is_some_and(|list| list.digest() == digest)
+}
+
+fn forgets(message: &ListMessage) -> bool {
+    departures(message).any(|it| matches!(it, Request::Forget(_)))
+}
+
+fn left(member: &Member) -> Record<SocketPeer> {
+    Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left)
 }
 
 impl LifecycleView<'_> {

@@ -80,10 +80,10 @@ impl Generator {
     }
 
     /// Members leave the larger side of a partition, and some successors join it. The smaller side may then
-    /// be most of the list.
+    /// be most of the list. If the departures begin after the retention, the larger side keeps its majority.
     fn scaled_in_behind_partition(&mut self, begin: Duration) {
         let larger = self.two_sides();
-        let mut at = begin;
+        let mut at = begin + Duration::from_secs(self.one_of(&[0, 150]));
         for node in 1..larger {
             at += self.time(1..=30_000);
             self.push(at, node, Action::Leave);

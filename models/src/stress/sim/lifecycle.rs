@@ -44,7 +44,8 @@ impl ClusterSim<'_> {
                 State::Stopped => {}
             }
             let scenario = self.cluster.scenario;
-            let moves = moves && (node >= scenario.seeds || scenario.has_virtual_seed);
+            let seeds_can_move = scenario.has_virtual_seed || scenario.has_named_seed;
+            let moves = moves && (node >= scenario.seeds || seeds_can_move);
             own.set_port(own.port() + u16::from(moves));
             self.cluster.nodes[node].address = own;
             self.cluster.audiences.release(previous);

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use rumormill_core::cluster::placement::{Job, Options, Task};
 
 use super::TIMEOUT;
+use crate::stress::oracles::fragments;
 use crate::stress::oracles::owners::OwnerOracle;
 use crate::stress::oracles::placement::{NAME, PlacementOracle};
 use crate::stress::scenario::Sharding;
@@ -57,8 +58,12 @@ pub(crate) fn turn(cluster: &mut Cluster<'_>, oracle: &mut PlacementOracle, pid:
             finish_job(cluster, oracle, pid, &job);
         } else if let Some(job) = cluster.driver(pid).next_job() {
             oracle.check_job(cluster, pid, &job)?;
+            if let Task::Call(_) = job.task {
+                fragments::check_holder(cluster, pid)?;
+            }
             cluster.processes[pid].shard_jobs.insert(job.shard, (now + sharding.delay, job));
         } else if let Some((id, result)) = cluster.driver(pid).next_called() {
+            fragments::check_caller(cluster, pid, &result)?;
             oracle.check_result(cluster, pid, id, result)?;
         } else {
             return notice_departure(cluster, oracle, pid);
