@@ -18,6 +18,7 @@ mod page;
 mod report;
 mod rounds;
 mod sample;
+mod settings;
 mod settling;
 mod silence;
 mod simulate;
@@ -58,9 +59,13 @@ use crate::world::transitions::assumptions::Assumptions;
 use crate::{ClusterProperty, ClusterState};
 use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;
+use settings::Ignored;
 use start::Start;
 use summary::Covered;
 use topology::Overlay;
+
+const DEFAULT_NODES: u8 = 3;
+const DEFAULT_DUPLICATES: u8 = 1;
 
 /// A protocol with its requests, its properties and the faults that it must survive.
 ///
@@ -73,7 +78,8 @@ use topology::Overlay;
 /// | [`simulate`](Self::simulate) | measures these rounds among thousands of nodes | `u32` |
 /// | `stress`, with that feature | checks real nodes on a simulated network | `SocketPeer` |
 ///
-/// To use them all, create the check in a function that is generic over the peer type.
+/// To use them all, create the check in a function that is generic over the peer type. Each method honours a
+/// setting, refuses it, or names it as ignored in its result; `docs/appendix/checker.md` has the table.
 ///
 /// ```
 /// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
@@ -122,6 +128,8 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     orders: Orders,
     /// The user's choice of `false_suspicions`, whose default depends on the topology.
     chosen_suspicions: Option<bool>,
+    /// The user's choice of `new_addresses`, whose default depends on the restarts and the topology.
+    chosen_addresses: Option<bool>,
     rounds: Rounds,
     /// The predicate whose share `simulate` reports.
     counted: Option<NodePredicate<X>>,
@@ -142,7 +150,8 @@ struct NodePredicate<X> {
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Creates a check of three nodes that each start with a copy of the protocol. The default
-    /// faults are a cold start, false suspicions, unlimited loss, one duplicate and one restart.
+    /// faults are a cold start, false suspicions, unlimited loss, one duplicate, and one restart at any
+    /// address.
     pub fn new(protocol: X) -> Self {
         Self::from_index(move |_| protocol.clone())
     }
@@ -164,14 +173,14 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             passes_bounds: false,
             calls: Calls::default(),
             hosting: Hosting {
-                nodes: 3,
+                nodes: DEFAULT_NODES,
                 in_flight: None,
                 cold_start: true,
                 false_suspicions: true,
                 loss: true,
-                duplicates: 1,
+                duplicates: DEFAULT_DUPLICATES,
                 restarts: 1,
-                new_addresses: false,
+                new_addresses: true,
                 requests_in_order: false,
                 recovers: false,
                 calls: 0,
@@ -182,6 +191,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             overlay: None,
             orders: Orders::treating(&[Order::Views], Treatment::Drawn),
             chosen_suspicions: None,
+            chosen_addresses: None,
             rounds: Rounds::default(),
             counted: None,
             limits: Limits::default(),
@@ -309,13 +319,14 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// crashed node restarts.
     pub fn restarts(mut self, at_most: u8) -> Self {
         self.hosting.restarts = at_most;
-        self
+        self.with_dependent_defaults()
     }
 
-    /// Whether a node can restart at a new address; `false` by default.
+    /// Whether a node can restart at a new address. It can by default, unless the check has a
+    /// [`topology`](Self::topology), whose views would never learn that address.
     pub fn new_addresses(mut self, allowed: bool) -> Self {
-        self.hosting.new_addresses = allowed;
-        self
+        self.chosen_addresses = Some(allowed);
+        self.with_dependent_defaults()
     }
 
     /// Gives each node a disk, as a [`Durable`] protocol needs. A crash loses the steps that are not yet committed.
@@ -348,9 +359,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// A check with a [`topology`](Self::topology) has no failure detector by default. With `true`, any
     /// neighbour can be removed from a view at any time, as if it had failed.
     pub fn false_suspicions(mut self, allowed: bool) -> Self {
-        self.hosting.false_suspicions = allowed;
         self.chosen_suspicions = Some(allowed);
-        self
+        self.with_dependent_defaults()
     }
 
     /// For `explore`: whether any message can be lost. Otherwise only crashes and an explicit
@@ -373,8 +383,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// flight can therefore be missed.
     ///
     /// By default, safety properties are checked without a bound, unless that search gives up.
-    /// Liveness is checked with a bound of 2, from each combination of node states that is reachable
-    /// without a bound. Setting `in_flight` turns both of these searches without a bound off.
+    /// Liveness is checked with a bound, from each combination of node states that is reachable without one.
+    /// That bound is 2, or the number of messages that one step sends, as far as a budget of states allows.
+    /// Setting `in_flight` turns both of these searches without a bound off.
     pub fn in_flight(mut self, at_most: usize) -> Self {
         self.hosting.in_flight = Some(at_most);
         self
@@ -393,6 +404,14 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// search.
     pub fn cross_check(mut self, repeat: bool) -> Self {
         self.cross_check = repeat;
+        self
+    }
+
+    /// Sets the faults whose defaults depend on other settings.
+    fn with_dependent_defaults(mut self) -> Self {
+        let Hosting { restarts, is_overlay, .. } = self.hosting;
+        self.hosting.false_suspicions = self.chosen_suspicions.unwrap_or(!is_overlay);
+        self.hosting.new_addresses = self.chosen_addresses.unwrap_or(restarts > 0 && !is_overlay);
         self
     }
 
@@ -461,8 +480,11 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     fn summary(&self, covered: Covered) -> Summary {
-        let linearizable =
-            self.calls.specification.iter().map(|_| title(LINEARIZABLE, PropertyKind::Always));
+        let linearizable = self
+            .calls
+            .specification
+            .iter()
+            .map(|_| (LINEARIZABLE, title(LINEARIZABLE, PropertyKind::Always)));
         let is_checked = |property: &&ClusterProperty<P, X>| match covered {
             Covered::States(_) => true,
             Covered::Walks(_) => property.kind.is_safety(),
@@ -471,7 +493,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         };
         let (checked, unchecked): (Vec<_>, Vec<_>) = self.properties.iter().partition(is_checked);
         Summary {
-            titles: linearizable.chain(checked.into_iter().map(ClusterProperty::title)).collect(),
+            titles: linearizable
+                .chain(checked.into_iter().map(|it| (it.name, it.title())))
+                .collect(),
             unchecked: unchecked.into_iter().map(|it| it.name).collect(),
             safety: self.safety_names().collect(),
             invariants: self.names(|kind| kind == PropertyKind::Always).collect(),
@@ -485,6 +509,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             recovers: self.start.recovers(),
             hosting: self.hosting,
             covered,
+            ignored: Ignored::default(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use rumormill_core::Ticks;
+use rumormill_core::{Bias, Randomness, Ticks};
 
 /// The length of a round in which every timer fires, whatever its duration.
 pub(crate) const ENDLESS_ROUND: Ticks = Ticks(u32::MAX);
@@ -16,6 +16,19 @@ pub(crate) fn rounds_of(duration: Ticks, round: Ticks) -> u32 {
 /// The tick at which a timer is due, counted from the beginning of the round in which it fires.
 pub(crate) fn tick_in_round(duration: Ticks, round: Ticks) -> u32 {
     duration.0 - (rounds_of(duration, round) - 1) * round.0
+}
+
+/// Draws the round in which a timer with jitter fires, and cuts its duration off at the end of that round.
+pub(crate) fn draw_round(duration: Ticks, round: Ticks, random: &mut dyn Randomness) -> Ticks {
+    let earlier_rounds = rounds_of(duration, round) - 1;
+    if earlier_rounds == 0 {
+        return duration;
+    }
+    let in_last_round = Bias::new(tick_in_round(duration, round), duration.0);
+    if in_last_round.expect("that round is a part of the duration").happens(random) {
+        return duration;
+    }
+    Ticks((1 + random.below(earlier_rounds)) * round.0)
 }
 
 /// The shortest and the longest duration of each timer, and which timers have fired.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use self::storage::{List, ring};
 use crate::peer_index::PeerIndex;
-use crate::{Change, MAX_CHANGES, Peer, as_set};
+use crate::{Change, MAX_CHANGES, Peer, Randomness, as_set};
 
 /// The maximum number of failed peers that a view remembers. If the view's capacity is smaller, the
 /// capacity is the limit. Failures of the current step are always kept.
@@ -23,7 +23,7 @@ pub const MAX_FAILED: u32 = 64;
 /// A node's view: the peers that it talks to, its *neighbours*.
 ///
 /// The view holds at most `capacity` peers, never the node itself, and at most one [epoch](Peer) of
-/// each address. The peers are kept in insertion order, which has no meaning.
+/// each address. The order of the peers has no meaning.
 ///
 /// **A view remembers failed peers.** A peer that does not answer is removed, but other nodes still
 /// know it and gossip about it. Two nodes could then pass a dead peer back and forth for ever: each
@@ -198,6 +198,20 @@ impl<P: Peer> Neighborhood<P> {
     /// has failed and the view is not empty.
     pub fn add(&mut self, peer: P) -> Result<(), NotAdded> {
         if self.contains(&peer) { Err(NotAdded::Present) } else { self.add_absent(peer) }
+    }
+
+    /// Like [`add`](Self::add), but puts the peer at a uniformly random position.
+    pub(crate) fn add_anywhere(
+        &mut self,
+        peer: P,
+        random: &mut dyn Randomness,
+    ) -> Result<(), NotAdded> {
+        self.add(peer)?;
+        let peers = self.peers.to_mut();
+        let position = random.below(peers.len() as u32);
+        peers[position as usize..].rotate_right(1);
+        self.by_address.rebuild(peers);
+        Ok(())
     }
 
     /// Adds a peer that is known not to be in the view. Fails if the view holds another epoch of

@@ -43,16 +43,6 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self.hosting.assumptions.ordered_links = in_order;
         self
     }
-
-    /// Fails if the check assumes that delays are always short.
-    pub(super) fn refuse_short_delays(&self, reason: &'static str) -> Result<(), CheckError> {
-        match self.hosting.assumptions.delays {
-            Delays::Short => {
-                Err(CheckError::Unsupported { setting: "delays(Delays::Short)", reason })
-            }
-            Delays::Unlimited | Delays::EventuallyShort => Ok(()),
-        }
-    }
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {

@@ -23,7 +23,7 @@ use crate::world::hosted::{Failure, Hosting, Violation};
 use crate::world::{ExecutionError, WorldError};
 use crate::{ModelPeer, panic_message};
 
-/// The bound on the messages in flight, unless the user sets one.
+/// The lowest bound on the messages in flight, unless the user sets one.
 pub(super) const DEFAULT_IN_FLIGHT: usize = 2;
 /// The default bound is raised up to this number.
 const MAX_RAISED_IN_FLIGHT: usize = 64;
@@ -69,23 +69,36 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         }
     }
 
-    /// Like [`passing_graph`](Self::passing_graph), with the user's bound or the default. If the assumptions rule
-    /// out the searches without a bound, the default is raised while it drops messages, within a budget.
+    /// Like [`passing_graph`](Self::passing_graph), with the user's bound or the default. Within a budget, the
+    /// default is raised while it drops messages, up to the [`useful_bound`](Self::useful_bound).
     fn widest_graph(&self, unbounded: &HostedWorld<X>) -> Result<Passed<X>, CheckError> {
         let in_flight = self.hosting.in_flight.unwrap_or(DEFAULT_IN_FLIGHT);
         let mut passed = self.passing_graph(unbounded, in_flight, self.limits)?;
-        if self.hosting.in_flight.is_some() || self.hosting.assumptions.allow_any_delay() {
+        if self.hosting.in_flight.is_some() {
             return Ok(passed);
         }
         let states =
             self.limits.states.min(passed.explored.graph.states() as usize + RAISING_BUDGET);
-        while let Some(in_flight) = raised(passed.in_flight).filter(|_| passed.has_dropped) {
+        while passed.has_dropped && passed.in_flight < self.useful_bound(unbounded) {
+            let in_flight = raised(passed.in_flight).unwrap_or(MAX_RAISED_IN_FLIGHT);
+            let in_flight = in_flight.min(self.useful_bound(unbounded));
             match self.passing_graph(unbounded, in_flight, Limits { states, ..self.limits }) {
                 Err(error) if error.is_at_limit() => break,
                 wider => passed = wider?,
             }
         }
         Ok(passed)
+    }
+
+    /// The highest bound that is worth its states.
+    ///
+    /// Periodic messages fill any network, so the bound need only hold the messages of one step. The searches
+    /// without a bound cover the rest, unless the assumptions rule them out.
+    fn useful_bound(&self, world: &HostedWorld<X>) -> usize {
+        match self.hosting.assumptions.allow_any_delay() {
+            true => world.engine().largest_burst().min(MAX_RAISED_IN_FLIGHT),
+            false => MAX_RAISED_IN_FLIGHT,
+        }
     }
 
     /// Bounds the world's network, and explores it. Fails if a property has a counterexample.

@@ -8,6 +8,7 @@ use rumormill_core::Protocol;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
 use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
+use super::settings::Engine;
 use super::{CheckError, ClusterCheck};
 use crate::ModelPeer;
 use crate::explore::Property;
@@ -28,17 +29,20 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Stateright decides `always`, `sometimes` and `linearizable`. As in `explore`, the protocol must also
     /// keep the rules of hosting, and some run must make all requests and answer all calls. The liveness
     /// properties need fairness, so they fail stateright's check unless you
-    /// [skip them](ErasedModel::skip_undecided).
+    /// [skip them](ErasedModel::skip_undecided). The model [names the settings](ErasedModel::ignored_settings)
+    /// that it ignores.
     ///
     /// # Errors
     /// - A setting is invalid, or the check assumes [`Delays::Short`](super::Delays::Short).
     /// - The order of the first views may matter, and there are more orders than four complete views have.
     #[doc(alias("checker", "model"))]
     pub fn stateright_model(&self) -> Result<ErasedModel, CheckError> {
-        self.refuse_short_delays("stateright would not notice messages that starve a timer")?;
+        let ignored = self.admit(Engine::Stateright)?;
         let hosting = self.stateright_settings()?;
         let world = self.with_sufficient_orders(hosting)?.world(hosting)?;
-        Ok(ErasedModel::of(&world, self.checked_properties()))
+        let mut model = ErasedModel::of(&world, self.checked_properties());
+        model.ignored_settings = ignored.0;
+        Ok(model)
     }
 
     /// Serves stateright's explorer on this port of 127.0.0.1, until the process exits. Prints the
@@ -53,6 +57,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// When the port cannot be bound, or a setting is invalid.
     #[doc(alias("serve", "explorer"))]
     pub fn browse(&self, port: u16) -> Result<Infallible, CheckError> {
+        let ignored = self.admit(Engine::Browse)?;
         let hosting = self.stateright_settings()?;
         let (check, caveat) = match self.with_sufficient_orders(hosting) {
             Ok(check) => (check, ""),
@@ -68,7 +73,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let messages = count(self.stateright_in_flight() as u64, "message");
         let _a_closed_terminal_is_no_failure = writeln!(
             io::stderr(),
-            "Open http://{address} to explore runs with up to {messages} in flight{caveat}. Ctrl-C stops the server."
+            "Open http://{address} to explore runs with up to {messages} in flight{caveat}. Ctrl-C stops the server.{ignored}"
         );
         ErasedModel::of(&world, self.shown_properties()).served(address);
         Err(CheckError::Serve(io::ErrorKind::ConnectionAborted))

@@ -22,6 +22,7 @@ pub(super) struct Crashes {
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// For `simulate`: crashes a share of the nodes when this round begins. Round 0 is after `on_start`, and
     /// before the requests. The victims are drawn from the nodes that get no request, and their number is rounded down.
+    /// `simulate` refuses a size at which a share above 0 would crash no node.
     ///
     /// Crashed nodes stay in the others' views. The predicate sees only the live nodes, and is not evaluated
     /// before that round. `exact` refuses this setting. The other tools have [`restarts`](Self::restarts) instead.
@@ -44,12 +45,17 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// Fails if the crashes come too late, or would leave no node or hit one with a request.
+    /// Fails if the crashes come too late, or would hit no node, all nodes, or one with a request.
     pub(super) fn validate_crashes(&self, nodes: u32) -> Result<(), CheckError> {
         let Some(Crashes { share, round }) = self.rounds.crashes else { return Ok(()) };
         within("the round of the `crashes`", round as usize, 0..=self.rounds.limit as usize)?;
         let most = nodes as usize - self.spared().len().max(1);
-        within("the number of nodes that `crashes` stops", part(share, nodes) as usize, 0..=most)
+        let least = usize::from(share != Bias::NEVER);
+        within(
+            "the number of nodes that `crashes` stops",
+            part(share, nodes) as usize,
+            least..=most,
+        )
     }
 
     /// The nodes that crash when this round begins.

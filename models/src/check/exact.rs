@@ -11,6 +11,7 @@ use super::bounded::violation;
 use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
 use super::orders::write_kept;
 use super::rounds::{EARLY_FIRST_TIMERS, Rounds, Timing, catching};
+use super::settings::{Engine, Ignored};
 use super::{CheckError, ClusterCheck, within};
 use crate::durations::{Durations, rounds_of};
 use crate::exact::{Answer, Effort, Exact, Reward};
@@ -31,6 +32,8 @@ const MAX_ROUNDS: usize = 1000;
 const MAX_WAIT: u32 = 1000;
 /// While timers wait, nearly every state has new states of single nodes, which are far larger.
 const MAX_WAITING_STATES: usize = 1_000_000;
+/// The most states that drawing the rounds of the first timers may lead to. Each needs its own fractions.
+const MAX_JITTERED_STATES: usize = 100_000;
 /// Views change in large cycles, whose fractions have thousands of digits, and take minutes.
 const OVERLAY_EFFORT: Effort = Effort { exact_transitions: 1000 };
 /// Longer fractions are printed only as decimals.
@@ -48,6 +51,7 @@ pub struct Probabilities {
     distribution: Distribution,
     /// The orders that may matter, and of which only one was tried.
     kept: Vec<Order>,
+    ignored: Ignored,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -59,6 +63,8 @@ struct Distribution {
     timers: Durations<String>,
     /// The number of states of the model.
     states: usize,
+    /// The number of ways in which the jitter can spread the timers from the start over the rounds.
+    first_rounds: usize,
     /// Whether the first timers can fire while messages are in flight.
     has_early_timers: bool,
 }
@@ -106,8 +112,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// first views have a random order unless the topology lists them. If such an order matters and has too many
     /// alternatives, the printed result says that only one was tried.
     ///
-    /// With a [`round_length`](Self::round_length), timers wait for their durations. Without one, the
-    /// printed result begins with a warning if timers of different durations have fired.
+    /// With a [`round_length`](Self::round_length), timers wait for their durations, and a timer from `on_start`
+    /// fires in a random round of its duration. If these rounds have too many combinations, the printed result says
+    /// that it leaves out the jitter. Without a `round_length`, the printed result begins with a warning if timers of
+    /// different durations have fired.
     ///
     /// The messages of the start and of the requests arrive after the first timers have fired, unless the check
     /// assumes short [`delays`](Self::delays).
@@ -125,10 +133,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let goal = self.property_named(property)?;
         let assumptions = self.hosting.assumptions.for_lockstep();
         let hosting = Hosting { cold_start: false, assumptions, ..self.settings_for(MAX_NODES)? };
-        if self.rounds.crashes.is_some() {
-            let reason = "`exact` has no faults but loss, unlike `simulate`";
-            return Err(CheckError::Unsupported { setting: "crashes", reason });
-        }
+        let ignored = self.admit(Engine::Exact)?;
         within("the number of rounds", rounds, 0..=MAX_ROUNDS)?;
         let solve = || catching(|| self.solve_for_orders(hosting, &goal, rounds));
         let (distribution, kept) = while_printing("computing exact probabilities", solve)?;
@@ -139,6 +144,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             assumptions,
             distribution,
             kept,
+            ignored,
         })
     }
 
@@ -176,11 +182,18 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         result: &Result<Distribution, CheckError>,
     ) -> Option<Limits> {
         // A real node may never fire its timers in the kept order, so an error may be an artefact of it.
-        let Ok(Distribution { states, .. }) = result else {
+        let Ok(Distribution { states, first_rounds, .. }) = result else {
             return (order == Order::Timers).then_some(self.limits);
         };
         let limits = self.budget(*states);
-        let factor = if order == Order::Views { self.view_orders(hosting) } else { 1 };
+        let factor = match order {
+            Order::Timers | Order::Arrivals => 1,
+            Order::Views => self.view_orders(hosting),
+            Order::Jitter if states.saturating_mul(*first_rounds) > MAX_JITTERED_STATES => {
+                return None;
+            }
+            Order::Jitter => *first_rounds,
+        };
         (states.saturating_mul(factor) <= limits.states).then_some(limits)
     }
 
@@ -211,6 +224,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         };
         let explored = explore(&world, &properties, limits);
         let timers = world.engine().durations();
+        let first_rounds = world.engine().first_rounds(self.rounds.length()?);
+        if first_rounds > 1 && self.orders.is_watched(Order::Jitter) {
+            self.orders.set_decisive(Order::Jitter);
+        }
         let is_incomplete = matches!(explored, Err(ExploreError::Incomplete { .. }));
         self.require_waits(&timers, if is_incomplete { 1 } else { MAX_WAIT })?;
         let explored = match explored {
@@ -241,6 +258,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             mean: exact.expected(Reward::Rounds).uniform,
             timers,
             states: explored.graph.states() as usize,
+            first_rounds,
             has_early_timers,
         })
     }
@@ -320,6 +338,7 @@ fn without_rounds<X: Protocol<ModelPeer>>(
         mean,
         timers: Durations::default(),
         states: first.states().count(),
+        first_rounds: 1,
         has_early_timers: false,
     })
 }
@@ -335,6 +354,7 @@ impl fmt::Display for Probabilities {
         }
         writeln!(f, "  P(ever): {}", readable(ever))?;
         self.conditions.write_conditions(f, self.assumptions)?;
+        write!(f, "{}", self.ignored)?;
         if self.distribution.has_early_timers {
             f.write_str(EARLY_FIRST_TIMERS)?;
         }

@@ -7,6 +7,7 @@ use rumormill_core::Protocol;
 use super::early::Early;
 use super::incomplete::OpenKinds;
 use super::liveness::Survey;
+use super::settings::Engine;
 use super::summary::{Bounded, Covered, Explored, Prefixes};
 use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
@@ -52,7 +53,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// of the search. So a deep violation is often found at once, although by a run that may not be the
     /// shortest.
     ///
-    /// The first views are tried in every order, unless a [`Topology`](super::Topology) lists them. If the check
+    /// The views are tried in every order, unless a [`Topology`](super::Topology) lists them. If the check
     /// depends on that order and there are too many, the summary says that it has tried only one.
     ///
     /// Timers can fire at any time, unless you assume short [`delays`](Self::delays). With `Delays::Short` or
@@ -77,7 +78,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - The protocol never accepts its requests, or never answers its calls.
     /// - A limit is reached, or a setting is invalid.
     pub fn explore(&self) -> Result<Summary, CheckError> {
-        self.explore_view_orders(self.model_settings()?).map_err(|error| self.review_advice(error))
+        let ignored = self.admit(Engine::Explore)?;
+        let result = self.explore_view_orders(self.model_settings()?);
+        Ok(Summary { ignored, ..result.map_err(|error| self.review_advice(error))? })
     }
 
     /// Like [`explore`](Self::explore), for one treatment of the orders.

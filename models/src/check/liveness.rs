@@ -6,6 +6,7 @@
 
 use rumormill_core::Protocol;
 
+use super::bounded::DEFAULT_IN_FLIGHT;
 use super::model::{FIRST_OWN, HostedWorld, trace_title};
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
@@ -96,13 +97,28 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     /// Repeats a successful bounded search from the starts that it has not visited. Adds any further
     /// caveats to `bounded`.
+    ///
+    /// If a raised bound has too many states for that, the search falls back to the default bound.
     pub(super) fn explore_starts(
         &self,
         mut survey: Survey<X>,
         bounded: &mut Bounded,
     ) -> Result<Prefixes, CheckError> {
-        let world =
-            survey.world.with_engine(survey.world.engine().dropping_above(bounded.in_flight));
+        match self.explore_starts_within(bounded.in_flight, &mut survey, bounded)? {
+            Prefixes::GaveUp(_) if bounded.in_flight > DEFAULT_IN_FLIGHT => {
+                self.explore_starts_within(DEFAULT_IN_FLIGHT, &mut survey, bounded)
+            }
+            prefixes => Ok(prefixes),
+        }
+    }
+
+    fn explore_starts_within(
+        &self,
+        in_flight: usize,
+        survey: &mut Survey<X>,
+        bounded: &mut Bounded,
+    ) -> Result<Prefixes, CheckError> {
+        let world = survey.world.with_engine(survey.world.engine().dropping_above(in_flight));
         let all = self.graph_properties().into_iter().enumerate();
         let (indices, properties): (Vec<_>, Vec<_>) =
             all.filter(|it| it.1.notion.is_recurring()).unzip();
@@ -113,7 +129,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             let mut explored = match explore_from(&world, starts, &properties, limits, watch) {
                 Ok(explored) => explored,
                 // No start has a successor, and the survey has already checked such states.
-                Err(ExploreError::Nothing) => return Ok(Prefixes::Unbounded),
+                Err(ExploreError::Nothing) => return Ok(Prefixes::Unbounded { in_flight }),
                 Err(ExploreError::Incomplete { limit, .. }) => {
                     return Ok(Prefixes::GaveUp(Undecided::Limit(limit).to_string()));
                 }
@@ -125,7 +141,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             let Some(run) = starvation.as_ref().or(explored.verdicts[refuted].evidence.as_ref())
             else {
                 bounded.add_caveats(&explored);
-                return Ok(Prefixes::Unbounded);
+                return Ok(Prefixes::Unbounded { in_flight });
             };
             match survey.convergence.complete(indices[refuted], &explored.classes(run), run.back_to)
             {

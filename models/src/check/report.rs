@@ -249,12 +249,6 @@ pub enum CheckError {
         /// What is wrong with its view.
         reason: String,
     },
-    /// `stress` was called on a check with a [`topology`](super::ClusterCheck::topology).
-    #[error(
-        "`stress` runs complete nodes, whose member list sets the neighbours of a protocol; \
-         test a check with a `topology` by `explore`, `sample` or `simulate`"
-    )]
-    TopologyUnderStress,
     /// `exact` or `simulate` was given the name of an `eventually_silent` property.
     #[error(
         "`{0}` is about messages, but `exact` and `simulate` need a predicate on the nodes; \
@@ -307,7 +301,7 @@ impl From<ExploreError> for CheckError {
 
 impl CheckError {
     /// Whether a search was too large to reach a verdict.
-    pub(super) fn is_at_limit(&self) -> bool {
+    pub(crate) fn is_at_limit(&self) -> bool {
         matches!(self, Self::Undecided { .. } | Self::Incomplete(_))
     }
 

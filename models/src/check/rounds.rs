@@ -44,14 +44,15 @@ impl Default for Rounds {
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// For `exact` and `simulate`: the probability with which each message is lost, independently
-    /// of the others. The default is 0. `explore`, `sample` and `stress` ignore it.
+    /// of the others. The default is 0.
     pub fn loss_rate(mut self, probability: Bias) -> Self {
         self.rounds.loss = probability;
         self
     }
 
     /// For `exact` and `simulate`: the length of a round in lockstep. A timer then waits for its duration,
-    /// rounded up to whole rounds. By default, every timer fires in the next round.
+    /// rounded up to whole rounds. A timer from `on_start` has jitter, and fires in a random round of its
+    /// duration. By default, every timer fires in the next round.
     #[doc(alias("period", "durations"))]
     pub fn round_length(mut self, length: Ticks) -> Self {
         self.rounds.length = Some(length);

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use rumormill_core::Protocol;
 
+use super::settings::Engine;
 use super::summary::Covered;
 use super::{CheckError, ClusterCheck, Summary};
 use crate::ModelPeer;
@@ -40,6 +41,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - The check has only liveness properties.
     #[doc(alias = "random")]
     pub fn sample(&self, seeds: Range<u64>) -> Result<Summary, CheckError> {
+        let ignored = self.admit(Engine::Sample)?;
         let hosting = self.model_settings()?;
         if seeds.is_empty() {
             return Err(CheckError::NoSeeds);
@@ -51,7 +53,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let Walks { counts, unwitnessed } =
             self.walk(hosting, seeds).map_err(|error| self.review_advice(error))?;
         self.require_witnesses(unwitnessed)?;
-        Ok(self.summary(Covered::Walks(counts)))
+        Ok(Summary { ignored, ..self.summary(Covered::Walks(counts)) })
     }
 
     /// Takes one walk per seed. Fails if a walk violates an invariant.

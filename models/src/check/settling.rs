@@ -43,7 +43,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 Explored::Unbounded { states, has_messages, bounded: Some(bounded) }
             }
             Some(Covered::States(Explored::Bounded { bounded: of_safety, gave_up })) => {
-                bounded.has_dropped |= of_safety.has_dropped;
+                if of_safety.has_dropped {
+                    bounded.has_dropped = true;
+                    bounded.in_flight = bounded.in_flight.min(of_safety.in_flight);
+                }
                 Explored::Bounded { bounded, gave_up }
             }
             _ => Explored::Bounded { bounded, gave_up: None },

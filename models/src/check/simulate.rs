@@ -9,6 +9,7 @@ use std::thread::available_parallelism;
 use rumormill_core::{Bias, CallId, Node, Protocol};
 
 use super::rounds::{Timing, catching};
+use super::settings::Engine;
 use super::topology::complete_views;
 use super::{CheckError, ClusterCheck, Delays, Timings, within};
 use crate::durations::Durations;
@@ -62,6 +63,10 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     ) -> Result<Timings, CheckError> {
         let goal = self.property_named(property)?;
         let sizes = BTreeSet::from_iter(sizes);
+        let ignored = self.admit(match self.rounds.timing {
+            Timing::Lockstep => Engine::Lockstep,
+            Timing::Unsynchronised { .. } => Engine::Unsynchronised,
+        })?;
         self.validate_simulation(&sizes)?;
         if seeds.is_empty() {
             return Err(CheckError::NoSeeds);
@@ -69,7 +74,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         let mut progress = ProgressPrinter::on_terminal();
         let counted = self.counted.as_ref().map(|it| it.name);
         let mut timings =
-            Timings::new(goal.name, self.rounds, self.simulated_assumptions(), counted);
+            Timings::new(goal.name, self.rounds, self.simulated_assumptions(), counted, ignored);
         for nodes in sizes {
             let total = seeds.end - seeds.start;
             let mut watch =
@@ -96,9 +101,6 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         if let Timing::Unsynchronised { period, latency } = self.rounds.timing {
             within("the period", period.0 as usize, 1..=MAX_SPAN)?;
             within("the latency", latency.0 as usize, 1..=MAX_SPAN)?;
-            self.refuse_short_delays(
-                "with `unsynchronised` clocks, the latency and the durations decide",
-            )?;
         }
         for &nodes in sizes {
             within("the number of nodes", nodes as usize, 2..=MAX_NODES)?;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use rumormill_core::wire::Wire;
 use rumormill_core::{Protocol, SocketPeer};
 
+use super::settings::Engine;
 use super::summary::Covered;
 use super::{CheckError, ClusterCheck, Summary};
 use crate::property::PropertyKind::Sometimes;
@@ -42,13 +43,7 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
         X::Message: Wire,
     {
         self.validate(*NODES.end())?;
-        if self.overlay.is_some() {
-            return Err(CheckError::TopologyUnderStress);
-        } else if self.hosting.assumptions.ordered_links {
-            let reason = "the nodes of `stress` do not promise that order";
-            return Err(CheckError::Unsupported { setting: "ordered_links", reason });
-        }
-        self.refuse_short_delays("the faults of `stress` make messages late")?;
+        let ignored = self.admit(Engine::Stress)?;
         let mut check = StressCheck::new(self.hosting.nodes)
             .fixed_size(true)
             .seeds(seeds)
@@ -70,7 +65,8 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
         } else if runs.runs > 1 && runs.activity.answers == 0 && !self.calls.operations.is_empty() {
             return Err(CheckError::NoAnswers);
         }
-        Ok(self.summary(Covered::Runs { runs: runs.into(), observed: self.observe_for }))
+        let covered = Covered::Runs { runs: runs.into(), observed: self.observe_for };
+        Ok(Summary { ignored, ..self.summary(covered) })
     }
 }
 

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::Delays;
 use super::orders::write_kept;
+use super::settings::Ignored;
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted;
@@ -17,8 +18,8 @@ const POSTPONED: &str =
 /// The summary of a successful check. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Summary {
-    /// The kind and name of each property that was checked.
-    pub(super) titles: Vec<String>,
+    /// The name of each property that was checked, and its title, which also has its kind.
+    pub(super) titles: Vec<(&'static str, String)>,
     /// The names of the properties that this kind of check cannot decide.
     pub(super) unchecked: Vec<&'static str>,
     /// The names of the `always` and `sometimes` properties.
@@ -32,7 +33,7 @@ pub struct Summary {
     pub(super) random: Vec<&'static str>,
     /// The timers that other events can postpone, and on which the `random` properties may rely.
     pub(super) postponed: Vec<String>,
-    /// Whether the verdicts may depend on the order of the first views, of which only one was tried.
+    /// Whether the verdicts may depend on the order of the views, of which only one was tried.
     pub(super) keeps_view_order: bool,
     /// The names of the user's bounds on node states.
     pub(super) bounds: Vec<&'static str>,
@@ -41,6 +42,7 @@ pub struct Summary {
     pub(super) recovers: bool,
     pub(super) hosting: Hosting,
     pub(super) covered: Covered,
+    pub(super) ignored: Ignored,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -89,7 +91,8 @@ pub(super) enum Prefixes {
     /// Runs stay within the bound from their beginning.
     Bounded,
     /// Runs can have any number of messages in flight, up to a moment at which the network is empty.
-    Unbounded,
+    /// From then on, they have at most `in_flight`.
+    Unbounded { in_flight: usize },
     /// Like `Bounded`, because the search of the other runs gave up for this reason.
     GaveUp(String),
 }
@@ -120,13 +123,30 @@ impl Summary {
         }
     }
 
-    /// Whether the result is independent of the order of the first views, or has covered their other orders.
+    /// Whether the result is independent of the order of the views, or has covered their other orders.
     ///
     /// If that order matters and has too many alternatives, `explore` keeps one, and may miss some runs. Assert
     /// this in a test to notice such a fallback.
     #[must_use]
     pub fn covers_all_orders(&self) -> bool {
         !self.keeps_view_order
+    }
+
+    /// The bound on the messages in flight, if it has dropped messages that may matter to this property.
+    fn bound_under(&self, property: &str) -> Option<usize> {
+        let is_fair = self.fair.contains(&property);
+        let is_invariant = self.invariants.contains(&property);
+        let bounded = match &self.covered {
+            Covered::States(Explored::Unbounded { bounded, .. }) if is_fair => bounded.as_ref()?,
+            Covered::States(Explored::Bounded { bounded, .. }) if is_fair || is_invariant => {
+                bounded
+            }
+            Covered::Walks(counts) if is_invariant && counts.dropped > 0 => {
+                return self.hosting.in_flight;
+            }
+            _ => return None,
+        };
+        bounded.has_dropped.then_some(bounded.in_flight)
     }
 
     fn write_explored(&self, f: &mut fmt::Formatter<'_>, explored: &Explored) -> fmt::Result {
@@ -238,12 +258,12 @@ impl Summary {
         let liveness = &self.fair;
         let mut affected = invariants.to_vec();
         match &bounded.prefixes {
-            Prefixes::Unbounded => {
+            Prefixes::Unbounded { in_flight } => {
                 write!(
                     f,
                     "\n  scope of {}: runs that, from some moment with an empty network on, have at most {} in flight",
                     quoted(liveness),
-                    count(bounded.in_flight as u64, "message")
+                    count(*in_flight as u64, "message")
                 )?;
                 if !self.bounds.is_empty() {
                     write!(f, ", and that stay within the `bound` until that moment")?;
@@ -289,7 +309,11 @@ impl fmt::Display for Bounded {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.titles.iter().try_for_each(|title| writeln!(f, "✓ {title}"))?;
+        for (name, title) in &self.titles {
+            let bound = self.bound_under(name).map(|it| count(it as u64, "message"));
+            let scope = bound.map(|messages| format!(" (up to {messages} in flight)"));
+            writeln!(f, "✓ {title}{}", scope.unwrap_or_default())?;
+        }
         let Hosting { nodes, requests_in_order, .. } = self.hosting;
         let order = if requests_in_order { " in order" } else { "" };
         let storage = if self.recovers { " with stored state" } else { "" };
@@ -307,18 +331,21 @@ impl fmt::Display for Summary {
                 self.write_explored(f, explored)?;
                 self.write_assumptions(f)?;
                 self.write_premise(f)?;
-                if self.keeps_view_order { write_kept(f, Order::Views) } else { Ok(()) }
+                if self.keeps_view_order {
+                    write_kept(f, Order::Views)?;
+                }
             }
             Covered::Walks(counts) => {
                 self.write_walks(f, counts)?;
-                self.write_assumptions(f)
+                self.write_assumptions(f)?;
             }
             #[cfg(feature = "stress")]
             Covered::Runs { runs, observed } => {
                 write!(f, "observed for {observed:?} after settling: {runs}")?;
-                write_list(f, "not checked", &self.unchecked)
+                write_list(f, "not checked", &self.unchecked)?;
             }
         }
+        write!(f, "{}", self.ignored)
     }
 }
 

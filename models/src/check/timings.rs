@@ -6,6 +6,7 @@ use std::fmt;
 use rumormill_core::Bias;
 
 use super::rounds::{EARLY_FIRST_TIMERS, Rounds};
+use super::settings::Ignored;
 use super::simulate::Run;
 use super::topology::MAX_SHUFFLED_NODES;
 use crate::durations::Durations;
@@ -30,6 +31,7 @@ pub struct Timings {
     in_degrees: BTreeMap<u32, Distribution>,
     timers: Durations<String>,
     has_early_timers: bool,
+    ignored: Ignored,
 }
 
 impl Timings {
@@ -38,6 +40,7 @@ impl Timings {
         conditions: Rounds,
         assumptions: Assumptions,
         counted: Option<&'static str>,
+        ignored: Ignored,
     ) -> Self {
         Self {
             property,
@@ -49,6 +52,7 @@ impl Timings {
             in_degrees: BTreeMap::new(),
             timers: Durations::default(),
             has_early_timers: false,
+            ignored,
         }
     }
 
@@ -204,6 +208,7 @@ impl fmt::Display for Timings {
         }
         self.write_shares(f)?;
         self.conditions.write_conditions(f, self.assumptions)?;
+        write!(f, "{}", self.ignored)?;
         if self.has_early_timers {
             f.write_str(EARLY_FIRST_TIMERS)?;
         }

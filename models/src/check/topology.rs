@@ -78,13 +78,13 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// [see](crate::ClusterState::views) them.
     ///
     /// A restarted node begins with such a view again, which names the first process of each peer.
-    /// [`false_suspicions`](Self::false_suspicions) is off unless you set it. `stress` refuses the check.
+    /// [`false_suspicions`](Self::false_suspicions) and [`new_addresses`](Self::new_addresses) are off unless you
+    /// set them. `stress` refuses the check.
     #[doc(alias("overlay", "views", "degree"))]
     pub fn topology(mut self, topology: Topology, capacity: u32) -> Self {
         self.overlay = Some(Overlay { topology, capacity });
         self.hosting.is_overlay = true;
-        self.hosting.false_suspicions = self.chosen_suspicions.unwrap_or(false);
-        self
+        self.with_dependent_defaults()
     }
 }
 

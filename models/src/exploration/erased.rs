@@ -30,6 +30,7 @@ pub struct ErasedModel {
     errors: Errors,
     /// Whether stateright may leave out the properties that it cannot decide.
     pub(crate) skips_undecided: bool,
+    pub(crate) ignored_settings: Vec<&'static str>,
 }
 
 impl ErasedModel {
@@ -58,6 +59,7 @@ impl ErasedModel {
             tests,
             errors: Errors::default(),
             skips_undecided: false,
+            ignored_settings: Vec::new(),
         }
     }
 
@@ -77,7 +79,14 @@ impl ErasedModel {
             tests,
             errors: Errors::default(),
             skips_undecided: false,
+            ignored_settings: Vec::new(),
         }
+    }
+
+    /// The settings of the [`ClusterCheck`](crate::ClusterCheck) that have no effect on this model of it.
+    #[must_use]
+    pub fn ignored_settings(&self) -> &[&'static str] {
+        &self.ignored_settings
     }
 
     /// The world.

@@ -23,6 +23,8 @@
 mod callers;
 #[cfg(test)]
 mod conformance;
+#[cfg(test)]
+mod differential;
 mod disks;
 mod monitor;
 mod report;

@@ -11,27 +11,34 @@
 //! end. So the open event first takes its first outcome, which is a real run. Stateright reaches the
 //! other outcomes in the runs in which that message arrives later.
 
+mod outcomes;
 mod state;
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use rumormill_core::unstable::hosting::Codec;
-use rumormill_core::{Durable, Effect, Effects, Event, Node, Protocol};
+use rumormill_core::{Durable, Event, Node, Protocol};
 use stateright::actor::{Actor, Id, Out, model_timeout};
 
 use crate::ModelPeer;
-use crate::draws::every_branch;
+use crate::lists::permutations;
 use crate::peer::LAST_INDEX;
+use crate::world::nodes::orders::reorder_view;
+use outcomes::{Outcome, outcomes, timers_before};
+use state::IdleMessages;
 
 pub use state::{ActorState, ActorStorage, ActorTimer};
 
 /// The default of [`NodeActor::max_notices`]. It is small, since each sequence of notices is a state of its own.
 const MAX_NOTICES: usize = 8;
+/// The largest view whose orders are all tried. Each step then runs 120 times.
+const MAX_SHUFFLED_PEERS: usize = 5;
 
 /// A node as an actor of stateright's [`ActorModel`](stateright::actor::ActorModel).
 ///
-/// Stateright explores every outcome of every random draw. Any armed timer can fire at any time. The
-/// protocol keeps its own view, and no failure detector changes it. The peer `ModelPeer(i)` is the
+/// Stateright explores every outcome of every random draw, and every order of the node's first view. Any
+/// armed timer can fire at any time. The protocol keeps its own view, and no failure detector changes it. The peer `ModelPeer(i)` is the
 /// actor with the `Id` `i`, which may also be an actor of your own.
 ///
 /// Two rules of stateright differ from those of our checker:
@@ -75,7 +82,8 @@ const MAX_NOTICES: usize = 8;
 /// # Panics
 /// The check panics if a node is not at the index of its peer, or if a durable protocol lacks
 /// [`durable`](Self::durable). It also panics if a handler's draws [cannot be
-/// enumerated](crate::draws::DrawError).
+/// enumerated](crate::draws::DrawError), or if a view of over five peers lacks
+/// [`keep_view_order`](Self::keep_view_order).
 #[derive(Clone)]
 #[must_use = "add the actor to an `ActorModel`"]
 pub struct NodeActor<X: Protocol<ModelPeer>> {
@@ -83,14 +91,10 @@ pub struct NodeActor<X: Protocol<ModelPeer>> {
     requests: Vec<X::Request>,
     is_recorded: fn(&X::Notice) -> bool,
     max_notices: usize,
+    keeps_view_order: bool,
+    idle_messages: IdleMessages,
     /// Stores and recovers the state. Present if the protocol is durable.
     codec: Option<Codec<X>>,
-}
-
-/// One possible result of an event.
-struct Outcome<X: Protocol<ModelPeer>> {
-    node: Node<ModelPeer, X>,
-    effects: Effects<ModelPeer, X>,
 }
 
 impl<X: Protocol<ModelPeer>> NodeActor<X> {
@@ -102,6 +106,8 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
             requests: Vec::new(),
             is_recorded: |_| true,
             max_notices: MAX_NOTICES,
+            keeps_view_order: false,
+            idle_messages: IdleMessages::NoneYet,
             codec: None,
         }
     }
@@ -127,6 +133,21 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
         self
     }
 
+    /// Starts the node only with the order that its view has, instead of with every order. A bug that needs another
+    /// order is then missed.
+    pub fn keep_view_order(mut self) -> Self {
+        self.keeps_view_order = true;
+        self
+    }
+
+    /// Leaves a message that has no effect in an unordered network, as stateright's own actors do. That saves
+    /// states, and changes no invariant on the nodes. But on a network without duplicates, `eventually` then misses
+    /// the runs in which a message comes too early.
+    pub fn skip_idle_messages(mut self) -> Self {
+        self.idle_messages = IdleMessages::Skipped;
+        self
+    }
+
     /// Gives the node a disk, as a [`Durable`] protocol needs. A restart recovers what the last step
     /// has stored.
     pub fn durable(mut self) -> Self
@@ -137,6 +158,26 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
         self
     }
 
+    /// The state before the start.
+    fn unstarted(&self) -> ActorState<X> {
+        let peers = self.node.neighborhood.peers();
+        assert!(
+            self.keeps_view_order || peers.len() <= MAX_SHUFFLED_PEERS,
+            "the view of {} has too many orders to try; add `keep_view_order()` to its actor",
+            self.node.me()
+        );
+        let orders = if self.keeps_view_order { vec![peers.into()] } else { permutations(peers) };
+        ActorState {
+            node: self.node.clone(),
+            orders: orders.into(),
+            notices: Some(Vec::new()),
+            timers: BTreeSet::new(),
+            made_requests: 0,
+            open_event: None,
+            idle_messages: self.idle_messages,
+        }
+    }
+
     /// Handles the event, or leaves it open if it has several outcomes.
     fn handle(
         &self,
@@ -144,7 +185,7 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
         event: Event<ModelPeer, X>,
         out: &mut Out<Self>,
     ) {
-        let mut outcomes = outcomes(&state.node, &event);
+        let mut outcomes = outcomes(state, &event);
         if outcomes.len() == 1 {
             return self.apply(state, &event, outcomes.swap_remove(0), out);
         }
@@ -157,7 +198,7 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
     /// Completes the open event, if there is one, with the outcome of this index.
     fn settle(&self, state: &mut Cow<'_, ActorState<X>>, outcome: usize, out: &mut Out<Self>) {
         let Some(event) = state.open_event.clone() else { return };
-        let mut outcomes = outcomes(&state.node, &event);
+        let mut outcomes = outcomes(state, &event);
         for index in 0..outcomes.len() {
             out.cancel_timer(ActorTimer::Outcome(index));
         }
@@ -168,33 +209,28 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
         &self,
         state: &mut Cow<'_, ActorState<X>>,
         event: &Event<ModelPeer, X>,
-        Outcome { node, mut effects }: Outcome<X>,
+        Outcome { mut node, output, orders }: Outcome<X>,
         out: &mut Out<Self>,
     ) {
-        let mut next = ActorState::new(node, state.made_requests);
-        next.notices.clone_from(&state.notices);
-        next.timers.clone_from(&state.timers);
-        if let Event::Timer(fired) = event {
-            next.timers.remove(fired);
+        reorder_view(&mut node.neighborhood, orders.first().expect("an order has led here"));
+        let mut next = ActorState {
+            node,
+            orders: orders.into_iter().collect(),
+            notices: state.notices.clone(),
+            timers: output.timers,
+            open_event: None,
+            ..**state
+        };
+        output.sends.into_iter().for_each(|(to, message)| out.send(to.index().into(), message));
+        let before = timers_before(state, event);
+        for timer in next.timers.difference(&before) {
+            out.set_timer(ActorTimer::Protocol(*timer), model_timeout());
         }
-        for effect in effects.drain() {
-            match effect {
-                Effect::Send { to, message } => {
-                    to.iter().for_each(|peer| out.send(peer.index().into(), message.clone()));
-                }
-                Effect::Arm { timer, .. } => {
-                    next.timers.insert(timer);
-                    out.set_timer(ActorTimer::Protocol(timer), model_timeout());
-                }
-                Effect::Disarm { timer } => {
-                    next.timers.remove(&timer);
-                    out.cancel_timer(ActorTimer::Protocol(timer));
-                }
-                Effect::Notify(notice) if (self.is_recorded)(&notice) => {
-                    next.record(notice, self.max_notices)
-                }
-                Effect::Notify(_) => {}
-            }
+        for timer in before.difference(&next.timers) {
+            out.cancel_timer(ActorTimer::Protocol(*timer));
+        }
+        for notice in output.notices.into_iter().filter(self.is_recorded) {
+            next.record(notice, self.max_notices);
         }
         if matches!(event, Event::Request(_)) {
             next.made_requests += 1;
@@ -204,8 +240,7 @@ impl<X: Protocol<ModelPeer>> NodeActor<X> {
         {
             out.set_timer(ActorTimer::Request(next.made_requests), model_timeout());
         }
-        // Stateright skips a step that leaves the state borrowed and has no output. Otherwise no run on
-        // a duplicating network would end, and `eventually` could never fail there.
+        // Stateright skips a step that leaves the state borrowed and has no output.
         if next != **state {
             out.save(self.storage(&next));
             *state = Cow::Owned(next);
@@ -243,7 +278,7 @@ impl<X: Protocol<ModelPeer>> Actor for NodeActor<X> {
             self.codec.is_some() || !X::IS_DURABLE,
             "a durable protocol needs storage; add `durable()` to the actor of {me}"
         );
-        let mut state = ActorState::new(self.node.clone(), 0);
+        let mut state = self.unstarted();
         if let Some(ActorStorage { recovered, made_requests }) = storage {
             state.made_requests = *made_requests;
             if let Some(protocol) = recovered {
@@ -265,6 +300,11 @@ impl<X: Protocol<ModelPeer>> Actor for NodeActor<X> {
     ) {
         self.settle(state, 0, out);
         self.handle(state, Event::Message { from: peer(from), message }, out);
+        let is_idle = matches!(state, Cow::Borrowed(_)) && out.is_empty();
+        if is_idle && state.idle_messages != IdleMessages::Skipped {
+            state.to_mut().idle_messages = IdleMessages::Consumed;
+            out.set_timer(ActorTimer::SkipIdleMessages, model_timeout());
+        }
     }
 
     fn on_timeout(
@@ -276,6 +316,10 @@ impl<X: Protocol<ModelPeer>> Actor for NodeActor<X> {
     ) {
         let event = match *timer {
             ActorTimer::Outcome(index) => return self.settle(state, index, out),
+            ActorTimer::SkipIdleMessages => {
+                state.to_mut().idle_messages = IdleMessages::Skipped;
+                return;
+            }
             _ if state.open_event.is_some() => None,
             ActorTimer::Protocol(timer) => Some(Event::Timer(timer)),
             ActorTimer::Request(index) => {
@@ -288,22 +332,6 @@ impl<X: Protocol<ModelPeer>> Actor for NodeActor<X> {
             // The event must wait. Stateright skips a timeout that only sets its own timer again.
             None => out.set_timer(*timer, model_timeout()),
         }
-    }
-}
-
-/// The results of the event, one for each sequence of draws.
-fn outcomes<X: Protocol<ModelPeer>>(
-    node: &Node<ModelPeer, X>,
-    event: &Event<ModelPeer, X>,
-) -> Vec<Outcome<X>> {
-    let branches = every_branch(|random| {
-        let mut outcome = Outcome { node: node.clone(), effects: Effects::new() };
-        outcome.node.handle(event.clone(), random, &mut outcome.effects);
-        outcome
-    });
-    match branches {
-        Ok(branches) => branches.into_iter().map(|branch| branch.value).collect(),
-        Err(error) => panic!("{} cannot handle {event:?}: {error}", node.me()),
     }
 }
 

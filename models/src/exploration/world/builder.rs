@@ -138,6 +138,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             round,
         } = self;
         let has_deadlines = orders.is_drawn(Order::Timers);
+        let draws_first_rounds = orders.is_drawn(Order::Jitter);
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
         let mut rules = Rules {
@@ -164,7 +165,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             recover,
             host,
             application,
-            Clock { scheduler, round, has_deadlines, assumptions },
+            Clock { scheduler, round, has_deadlines, draws_first_rounds, assumptions },
             asked,
             messages,
         );

@@ -5,7 +5,8 @@
 //! creates a new *incarnation* of the node. A *call* is a request whose caller waits for an answer.
 //!
 //! - A protocol starts with any view. Messages and requests that arrive earlier wait for the start.
-//! - Only the [failure detector](detector) changes a view: at any time, rightly or by mistake.
+//! - Only the [failure detector](detector) changes a view: at any time, rightly or by mistake. A new
+//!   neighbour can take any position.
 //! - Messages are lost, duplicated and reordered, and arrive whether or not their sender is a neighbour.
 //! - A request waits until the protocol's `has_room` accepts it.
 //! - A crash drops the view, the timers and the incoming messages. The next incarnation starts at
@@ -180,9 +181,11 @@ impl Hosting {
         let mut node = match first_views {
             Some(all) => HostedNode::in_overlay(me, protocol, all[me.index()].clone()),
             None if self.lazy_views => HostedNode::node(me, protocol, view, Keeper::Checker),
+            None if is_shuffled => HostedNode::node(me, protocol, view, Keeper::ShufflingHost),
             None => HostedNode::node(me, protocol, view, Keeper::Host),
         };
-        if is_shuffled {
+        // In a cold start, the failure detector gives each node its view in any order.
+        if is_shuffled && (self.is_overlay || !self.cold_start) {
             node.protocol.shuffle_first_view();
         }
         node

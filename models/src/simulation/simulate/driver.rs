@@ -189,8 +189,12 @@ impl<X: Protocol<u32>> Driver<X> {
             match effect {
                 Effect::Send { to, message } => self.send(group, node, &to, message, observer),
                 Effect::Arm { timer, after } => {
-                    let mark = self.mark(node, timer, after);
-                    let position = self.position(after);
+                    let (mark, position) = match self.clock {
+                        Clock::Lockstep => self.round_and_position(timer, after),
+                        Clock::Unsynchronised => {
+                            (self.deadline(node, timer, after), Position::ByKey)
+                        }
+                    };
                     let timers = group.member(node).map(|it| &mut it.timers);
                     let earlier = timers.and_then(|it| it.arm(timer, mark, position));
                     self.replaced(earlier);
@@ -253,12 +257,8 @@ impl<X: Protocol<u32>> Driver<X> {
         }
     }
 
-    /// Schedules a timer, and returns a *mark* to store with it. With unsynchronised clocks, the
-    /// mark is the timer's key in `deadlines`. In lockstep, it is the cycle in which the timer is due.
-    fn mark(&mut self, node: u32, timer: X::Timer, after: Ticks) -> u32 {
-        if self.clock == Clock::Lockstep {
-            return self.cycle.wrapping_add(self.pace.on_set(timer, after));
-        }
+    /// Schedules a timer with unsynchronised clocks, and returns its key in `deadlines`.
+    fn deadline(&mut self, node: u32, timer: X::Timer, after: Ticks) -> u32 {
         let after = u64::from(after.0) * PER_TICK;
         let after = if self.starting { self.phase(after) } else { after };
         let deadline = self.deadlines.put(Some(timer));
@@ -266,17 +266,19 @@ impl<X: Protocol<u32>> Driver<X> {
         deadline
     }
 
-    /// When a timer of this duration fires within its round of lockstep.
-    fn position(&mut self, after: Ticks) -> Position {
-        if self.clock != Clock::Lockstep || self.pace.ties == Ties::Kept {
-            return Position::ByKey;
-        }
-        let tick = tick_in_round(after, self.pace.round);
-        if self.starting && tick > 0 {
-            Position::Jittered(below(&mut self.phases, u64::from(tick) * FRACTIONS))
+    /// The cycle of lockstep in which a new timer is due, and when it fires within that cycle.
+    fn round_and_position(&mut self, timer: X::Timer, after: Ticks) -> (u32, Position) {
+        let last = self.pace.on_set(timer, after);
+        let (cycles, position) = if self.pace.ties == Ties::Kept {
+            (last, Position::ByKey)
+        } else if self.starting && after.0 > 0 {
+            let time = below(&mut self.phases, u64::from(after.0) * FRACTIONS);
+            let round = u64::from(self.pace.round.0) * FRACTIONS;
+            (last.min((time / round) as u32 + 1), Position::Jittered(time % round))
         } else {
-            Position::AtTick(tick)
-        }
+            (last, Position::AtTick(tick_in_round(after, self.pace.round)))
+        };
+        (self.cycle.wrapping_add(cycles), position)
     }
 
     /// Cancels the deadline that a timer had before.

@@ -205,8 +205,10 @@ fn protocols_with_timeouts_pass_with_either_strength() -> Outcome {
 
 #[test]
 fn eventually_short_delays_still_find_what_follows_a_wrong_timeout() -> Outcome {
-    let parts = ["assuming for liveness", "`delays(Delays::Short)` rules out this run"];
-    refuted(swim(false).delays(Delays::EventuallyShort), &parts);
+    let parts = ["assuming for liveness", "so the protocol must recover"];
+    assert!(
+        !refuted(swim(false).delays(Delays::EventuallyShort), &parts).contains("Delays::Short")
+    );
     refuted(swim(false).delays(Delays::EventuallyShort).loss(true), &["no suspicion"]);
     swim(false).delays(Delays::Short).explore()?;
 

@@ -97,7 +97,7 @@ fn agree(all: &ClusterState<'_, ModelPeer, Commit>) -> bool {
 #[test]
 fn a_summary_says_which_part_of_a_run_is_bounded() -> Result<(), CheckError> {
     let summary = commit(None).eventually_always("all agree", agree).explore()?;
-    let scope = "scope of `all agree`: runs that, from some moment with an empty network on, have at most 2 messages in flight";
+    let scope = "scope of `all agree`: runs that, from some moment with an empty network on, have at most 3 messages in flight";
     assert!(!has_parts(summary.to_string(), &[scope]).contains("note"));
     Ok(())
 }
@@ -108,7 +108,8 @@ fn bugs_that_need_three_messages_in_flight_are_found() -> Result<(), CheckError>
         let check = commit(Some(bug)).eventually_always("all agree", agree);
         let text = refuted(check.clone(), &["✗ eventually always: all agree", "for ever"]);
         assert!(!text.contains("full network"));
-        has_parts(check.in_flight(2).explore()?.to_string(), &["`all agree` may fail with more"]);
+        let parts = ["all agree (up to 2 messages in flight)", "`all agree` may fail with more"];
+        has_parts(check.in_flight(2).explore()?.to_string(), &parts);
 
         let recurs = ClusterProperty::new("all agree", PropertyKind::AgainIfFair, agree);
         refuted(commit(Some(bug)).properties([recurs]), &["strong fairness: all agree"]);

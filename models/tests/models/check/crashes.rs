@@ -92,7 +92,8 @@ fn impossible_crashes_are_refused() -> Outcome {
     let simulate =
         |share, round| once(2).crashes(share, round).simulate("all know", [10], 0..1).err();
     for (error, cause) in [
-        (simulate(Bias::ALWAYS, 0), "must be 0 to 9, not 10"),
+        (simulate(Bias::ALWAYS, 0), "must be 1 to 9, not 10"),
+        (simulate(Bias::new(1, 11)?, 0), "must be 1 to 9, not 0"),
         (simulate(Bias::new(1, 2)?, 1001), "the round of the `crashes` must be 0 to 1000"),
         (
             once(2).crashes(Bias::new(1, 3)?, 0).exact("all know", 1).err(),

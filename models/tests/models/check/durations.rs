@@ -86,24 +86,25 @@ fn a_result_that_ignores_durations_begins_with_a_warning() -> Outcome {
 }
 
 /// The push arrives in round 1 with a probability of 1/2. Otherwise each repair, every tenth round, succeeds
-/// with a probability of 1/4. So the mean is 1/2 + 40/2 rounds.
+/// with a probability of 1/4. The jitter puts the first repair into round 9010/1801 on average. So the
+/// mean is 1/2 + (9010/1801 + 30)/2 rounds.
 #[test]
 fn timers_wait_for_their_round() -> Outcome {
     let exact = rumour(1801).round_length(GOSSIP).exact("all know", 10)?;
-    assert_eq!(exact.expected_rounds().to_string(), "41/2");
+    assert_eq!(exact.expected_rounds().to_string(), "64841/3602");
     assert_eq!(
         [9, 10].map(|it| exact.within(it).map(ToString::to_string)),
-        ["1/2", "5/8"].map(|it| Some(it.into()))
+        ["2251/3602", "5/8"].map(|it| Some(it.into()))
     );
     assert!(
         has_parts(exact.to_string(), &["lockstep rounds of 200 ticks"]).starts_with("rounds until")
     );
 
-    // One run has a deviation of 31.3 rounds. This allows four deviations of the mean, so a false alarm has a
+    // One run has a deviation of about 30 rounds. This allows four deviations of the mean, so a false alarm has a
     // probability of about 1e-4.
     let timings = rumour(1801).round_length(GOSSIP).simulate("all know", [2], 0..2500)?;
     let mean = timings.rounds(2).ok_or("runs have succeeded")?.summary.mean;
-    assert!((mean - 20.5).abs() < 2.5, "{mean}");
+    assert!((mean - 18.0).abs() < 2.5, "{mean}");
     Ok(())
 }
 

@@ -98,8 +98,8 @@ fn a_vote_must_be_stored() -> Result<(), CheckError> {
     let summary = election(Some(3)).disk_loss(false).cross_check(true).explore()?;
     let covered = [
         "✓ always: one leader\n✓ sometimes: a leader\n",
-        "3 nodes with stored state, 2 requests, 2 messages in flight: ",
-        "with: a cold start, false suspicions, unlimited loss, 1 duplicate, 1 restart\n",
+        "3 nodes with stored state, 2 requests, 3 messages in flight: ",
+        "with: a cold start, false suspicions, unlimited loss, 1 duplicate, 1 restart, new addresses\n",
     ];
     has_parts(summary.to_string(), &covered);
     Ok(())
@@ -125,9 +125,9 @@ fn a_quorum_of_addresses_counts_a_moved_node_twice() -> Result<(), CheckError> {
             .request(0, ())
             .always("few votes", move |cluster| cluster.states().all(|it| it.votes.len() <= votes))
     };
-    refuted(check(2).new_addresses(true), &["note: node 3' is node 1 at a new address"]);
-    refuted(check(3).new_addresses(true), &["note: node 7'' is node 1 at a new address"]);
-    check(2).explore().map(drop)
+    refuted(check(2), &["note: node 3' is node 1 at a new address"]);
+    refuted(check(3), &["note: node 7'' is node 1 at a new address"]);
+    check(2).new_addresses(false).explore().map(drop)
 }
 
 #[cfg(feature = "stress")]
@@ -140,6 +140,9 @@ fn complete_nodes_give_the_same_verdicts() -> Result<(), CheckError> {
         has_parts(error.to_string(), &["shrunk to:\n3 nodes"]);
     }
     let summary = check(Some(3)).disk_loss(false).stress(0..20)?;
-    has_parts(summary.to_string(), &["20 runs", " 0  restarts at a new address"]);
+    const STAYS: &str = " 0  restarts at a new address";
+    assert!(!has_parts(summary.to_string(), &["20 runs"]).contains(STAYS));
+    let summary = check(Some(3)).disk_loss(false).new_addresses(false).stress(0..20)?;
+    has_parts(summary.to_string(), &[STAYS]);
     Ok(())
 }

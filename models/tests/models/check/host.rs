@@ -1,5 +1,7 @@
 //! What the host does to a protocol, what it forbids, and which checks are refused.
 
+use std::collections::BTreeSet;
+
 use rumormill_core::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
 use rumormill_models::check::CheckError;
 use rumormill_models::explore::{Limits, PropertyKind};
@@ -56,7 +58,8 @@ impl<P: Peer> Protocol<P> for Probe<P> {
     }
 
     fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, Hello: Hello) {
-        assert_eq!(self.view, context.neighborhood().peers());
+        let neighbors = BTreeSet::from_iter(context.neighborhood().peers());
+        assert_eq!(BTreeSet::from_iter(&self.view), neighbors);
         self.received.push((from, self.view.clone()));
     }
 

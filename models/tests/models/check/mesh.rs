@@ -104,6 +104,6 @@ fn only_both_assumptions_tell_the_correct_mesh_from_the_faulty_one() -> Result<(
     assert!(!faulty.contains("rules out"));
 
     refuted(check(false).delays(Delays::Short), &["`ordered_links(true)` rules out this run"]);
-    refuted(check(false).ordered_links(true), &["`delays(Delays::Short)` rules out this run"]);
+    refuted(check(false).ordered_links(true), &["a timer fires before the messages in flight"]);
     Ok(())
 }

@@ -268,5 +268,5 @@ fn a_set_of_peers_does_not_count_as_growing() {
 #[cfg(feature = "stress")]
 fn stress_refuses_a_topology() {
     let check = cyclon().sometimes("any", |_| true);
-    assert_eq!(check.stress(0..1), Err(CheckError::TopologyUnderStress));
+    assert!(matches!(check.stress(0..1), Err(CheckError::Unsupported { setting: "topology", .. })));
 }

@@ -134,7 +134,7 @@ fn a_summary_names_the_properties_for_which_the_bound_has_dropped_messages()
     let summary = lock(true).in_flight(20).explore()?;
     assert!(summary.covers_unbounded_network() && !summary.to_string().contains("dropped"));
 
-    let mixed = counts_at_most(9, &[Order::Send(4)])
+    let mixed = counts_at_most(9, &[Order::Send(2); 2])
         .sometimes("four", |all| all.states().any(|it| it.received == 4))
         .eventually_always("live", |_| true);
     let parts = ["for `few`, `four`, any number", "scope of `live`", "`four` never holds within"];
@@ -174,7 +174,7 @@ fn a_message_that_is_ignored_now_can_arrive_later() {
 
 #[test]
 fn a_search_that_gives_up_falls_back_to_the_bound_and_says_so() -> Result<(), CheckError> {
-    let summary = counts_at_most(30, &[Order::Send(20)]).explore()?;
+    let summary = counts_at_most(30, &[Order::Send(2); 10]).explore()?;
     has_parts(summary.to_string(), &["gave up, because the verdict depends", "`few` may fail"]);
     assert!(!summary.covers_unbounded_network());
 
@@ -190,7 +190,7 @@ fn a_search_that_gives_up_falls_back_to_the_bound_and_says_so() -> Result<(), Ch
 #[test]
 fn random_walks_follow_a_search_that_gives_up() {
     // The search gives up on `few` before it tries a crash.
-    let check = counts_at_most(30, &[Order::Send(20)])
+    let check = counts_at_most(30, &[Order::Send(2); 10])
         .cold_start(false)
         .restarts(1)
         .always("fewer alone", |all| {
@@ -267,7 +267,7 @@ fn bounds_and_walks_that_would_show_nothing_are_errors() {
 
 #[test]
 fn a_search_for_liveness_that_gives_up_falls_back_and_says_so() -> Result<(), CheckError> {
-    let check = counts_at_most(30, &[Order::Send(20)]).eventually_always("live", |_| true);
+    let check = counts_at_most(30, &[Order::Send(2); 10]).eventually_always("live", |_| true);
     let parts = ["liveness beyond the bound gave up", "`few`, `live` may fail with more"];
     has_parts(check.explore()?.to_string(), &parts);
     Ok(())
@@ -294,7 +294,7 @@ fn without_loss_the_default_bound_refutes_nothing() -> Result<(), CheckError> {
 #[test]
 fn without_loss_the_fallback_delays_the_messages_that_it_has_dropped() {
     // The search without a bound gives up on `few` before it tries a crash.
-    let check = counts_at_most(30, &[Order::Send(20)])
+    let check = counts_at_most(30, &[Order::Send(2); 10])
         .loss(false)
         .cold_start(false)
         .restarts(1)
@@ -304,4 +304,12 @@ fn without_loss_the_fallback_delays_the_messages_that_it_has_dropped() {
     let text = refuted(check, &["✗ always: none alone"]);
     assert_eq!(text.matches("still in flight").count(), 19);
     assert!(!text.contains("dropped"));
+}
+
+#[test]
+fn the_default_bound_holds_what_one_step_sends() -> Result<(), CheckError> {
+    let check = counts_at_most(30, &[Order::Send(3)]).loss(false);
+    let text = check.eventually_always("live", |_| true).explore()?.to_string();
+    assert!(!has_parts(text, &["3 messages"]).contains("may fail with more"));
+    Ok(())
 }

@@ -223,6 +223,70 @@ fn eventually_can_fail_on_every_network() {
     }
 }
 
+/// A request subscribes. The request `true` also informs the first neighbour, if that has subscribed by then.
+#[derive(Clone, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Tip {
+    has_subscribed: bool,
+    is_informed: bool,
+}
+
+impl Protocol<ModelPeer> for Tip {
+    type Message = ();
+    type Timer = Never;
+    type Request = bool;
+    type Notice = Never;
+
+    fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, informs: bool) {
+        self.has_subscribed = true;
+        if informs {
+            let first = context.neighborhood().peers()[0];
+            context.send((), &[first]);
+        }
+    }
+
+    fn on_message(&mut self, _: &mut Context<'_, ModelPeer, Self>, _: ModelPeer, (): ()) {
+        self.is_informed |= self.has_subscribed;
+    }
+}
+
+/// Node 0 informs, and all nodes subscribe.
+fn tips(nodes: u8, option: fn(NodeActor<Tip>) -> NodeActor<Tip>) -> ActorModel<NodeActor<Tip>> {
+    let nodes = group(nodes, &Tip::default()).into_iter().enumerate();
+    let actors = nodes.map(|(index, node)| option(NodeActor::new(node)).requests([index == 0]));
+    let network = Network::new_unordered_nonduplicating([]);
+    ActorModel::new((), ()).actors(actors).init_network(network)
+}
+
+#[test]
+fn a_message_that_comes_too_early_is_gone() {
+    let is_refuted = |option| {
+        let model = tips(2, option).property(Expectation::Eventually, "informed", |_, state| {
+            state.actor_states[1].node().protocol.is_informed
+        });
+        model.checker().spawn_bfs().join().discovery("informed").is_some()
+    };
+    assert!(is_refuted(|actor| actor));
+    assert!(!is_refuted(NodeActor::skip_idle_messages));
+}
+
+#[test]
+fn any_neighbour_can_be_the_first() {
+    let is_refuted = |option| {
+        let model = tips(3, option).property(Expectation::Always, "uninformed", |_, state| {
+            !state.actor_states[2].node().protocol.is_informed
+        });
+        model.checker().spawn_bfs().join().discovery("uninformed").is_some()
+    };
+    assert!(is_refuted(|actor| actor));
+    assert!(!is_refuted(NodeActor::keep_view_order));
+}
+
+#[test]
+#[should_panic(expected = "add `keep_view_order()`")]
+fn a_large_view_has_too_many_orders() {
+    tips(7, |actor| actor).init_states();
+}
+
 /// Nodes 0 and 1 each ask node 2 once. Node 2 opens the election, and a timer that fires later makes a leader.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Election {

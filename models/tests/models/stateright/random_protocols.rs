@@ -132,7 +132,7 @@ impl Case {
         let actor = |me| {
             let others = (1..nodes).map(|step| ModelPeer((me + step) % nodes));
             let node = Node::new(Neighborhood::of(ModelPeer(me), others), self.protocol());
-            NodeActor::new(node).requests(self.requests().filter(|_| me == 0))
+            NodeActor::new(node).keep_view_order().requests(self.requests().filter(|_| me == 0))
         };
         let network = match self.links {
             Links::Unordered => Network::new_unordered_nonduplicating([]),

@@ -69,22 +69,17 @@ impl Registry {
                 return Err(ProtocolError::Duplicate(text));
             }
             // Seeding by name keeps a protocol's random draws independent of the other protocols.
-            let mut instance = factory(
-                SipHasher13::new_with_keys(seed, 0).hash(text.as_bytes()),
-                view.config.budget(),
-            );
+            let seed_for = |key| SipHasher13::new_with_keys(seed, key).hash(text.as_bytes());
+            let [handler_seed, view_seed] = [0, 1].map(seed_for);
+            let mut instance = factory(handler_seed, view.config.budget());
             if instance.is_durable() {
                 recover(&mut *instance, &text, self.storage.as_ref(), self.guard)?;
             }
             let name = Subject::new(&text).map_err(|why| ProtocolError::InvalidName(text, why))?;
             let id = ProtocolId { name, version };
             let lane = lanes.next().ok_or(ProtocolError::TooMany)?;
-            runners.push(Runner::new(
-                view,
-                Mailbox::new(id, lane, view.config.budget()),
-                instance,
-                self.guard,
-            ));
+            let mailbox = Mailbox::new(id, lane, view.config.budget());
+            runners.push(Runner::new(view, mailbox, instance, self.guard, view_seed));
         }
         let hosting = Hosting::new(view, runners, self.storage.unwrap_or_default());
         // Check that each required protocol exists. A mistyped name would otherwise be ignored

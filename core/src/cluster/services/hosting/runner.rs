@@ -13,6 +13,8 @@ use core::panic::AssertUnwindSafe;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
 
 use super::barrier::Barrier;
 use super::calls::Calls;
@@ -27,13 +29,16 @@ use crate::driver::Recordable;
 use crate::protocols::negotiation::ProtocolId;
 use crate::subject::Subject;
 use crate::trace::Section;
-use crate::{CallId, Change, Neighborhood, Protocol, SocketPeer};
+use crate::{CallId, Change, FromRng, Neighborhood, Protocol, SocketPeer};
 
 pub(crate) struct Runner {
     /// The protocol. It takes no further step after a panic, so it is unwind safe.
     instance: AssertUnwindSafe<Box<dyn Instance>>,
     guard: Guard,
     view: Neighborhood<SocketPeer>,
+    /// Draws the position of each new neighbour. In the order of joining, all nodes would list the oldest
+    /// members first, and a protocol that picks peers by position would reach only those.
+    positions: FromRng<Xoshiro256PlusPlus>,
     mailbox: Mailbox,
     pub(super) calls: Calls,
     /// Holds back the protocol's output until its state is on disk. `None` unless the protocol is
@@ -72,6 +77,7 @@ impl Runner {
         mailbox: Mailbox,
         instance: Box<dyn Instance>,
         guard: Guard,
+        seed: u64,
     ) -> Self {
         let me = view.id();
         let budget = view.config.budget();
@@ -81,6 +87,7 @@ impl Runner {
             instance: AssertUnwindSafe(instance),
             guard,
             view: Neighborhood::new(me, MAX_MEMBERS),
+            positions: FromRng(Xoshiro256PlusPlus::seed_from_u64(seed)),
             mailbox,
             phase: Phase::Starting,
             requested: Duration::ZERO,
@@ -228,7 +235,9 @@ impl Runner {
         exclusion: Option<Exclusion>,
     ) {
         match exclusion {
-            None if self.view.add(id).is_ok() => self.step(cx, Cause::Change(Change::Up(id))),
+            None if self.view.add_anywhere(id, &mut self.positions).is_ok() => {
+                self.step(cx, Cause::Change(Change::Up(id)))
+            }
             Some(_) if self.view.remove(&id) => self.step(cx, Cause::Change(Change::Down(id))),
             Some(Exclusion::Version(it)) => {
                 self.mailbox.warn(cx, Problem::OtherVersion(cx.view.describe(id), it))

@@ -1,6 +1,7 @@
 //! What stateright keeps of a [`NodeActor`](super::NodeActor): its state, its timers and its storage.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use rumormill_core::{Event, Node, Protocol};
 use serde::Serialize;
@@ -11,26 +12,36 @@ use crate::ModelPeer;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct ActorState<X: Protocol<ModelPeer>> {
     pub(super) node: Node<ModelPeer, X>,
+    /// The orders that the view can still have. `node` has the first.
+    pub(super) orders: Arc<[Vec<ModelPeer>]>,
     /// `None` once there have been too many. A node that notifies for ever thus has finitely many states.
     pub(super) notices: Option<Vec<X::Notice>>,
     /// The armed timers. Stateright also has them, but its fingerprint does not tell which actor has a timer.
     pub(super) timers: BTreeSet<X::Timer>,
     pub(super) made_requests: usize,
     pub(super) open_event: Option<Event<ModelPeer, X>>,
+    pub(super) idle_messages: IdleMessages,
+}
+
+/// What becomes of an *idle* message, one that has no effect on its receiver.
+///
+/// Stateright skips the delivery of an idle message, which then stays in an unordered network. That hides the runs
+/// in which a message comes too early, and is gone. But if the actor consumed each idle message, no run on a
+/// duplicating network would end, and `eventually` could never fail there.
+///
+/// An actor cannot see its network. So it consumes idle messages at first, and stops doing so at any time. Each
+/// run is a real one on every network, since a skipped message is merely late.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum IdleMessages {
+    NoneYet,
+    /// The timer [`ActorTimer::SkipIdleMessages`] is armed.
+    Consumed,
+    Skipped,
 }
 
 impl<X: Protocol<ModelPeer>> ActorState<X> {
-    pub(super) fn new(node: Node<ModelPeer, X>, made_requests: usize) -> Self {
-        Self {
-            node,
-            notices: Some(Vec::new()),
-            timers: BTreeSet::new(),
-            made_requests,
-            open_event: None,
-        }
-    }
-
-    /// The protocol's state and its view.
+    /// The protocol's state and its view. While no step has depended on the order of the view, this is one of the
+    /// possible orders.
     #[must_use]
     pub fn node(&self) -> &Node<ModelPeer, X> {
         &self.node
@@ -86,6 +97,8 @@ pub enum ActorTimer<T> {
     Request(usize),
     /// The draws of the [open event](ActorState::open_event) take their outcome with this index.
     Outcome(usize),
+    /// From now on, a message that has no effect stays in the network. The node itself takes no step.
+    SkipIdleMessages,
 }
 
 /// What survives a crash of a [`NodeActor`](super::NodeActor).

@@ -91,7 +91,9 @@ impl Engine {
             }
             notes.extend(hosting.assumptions.lines());
             if matches!(evidence, Evidence::Counterexample | Evidence::FairCounterexample) {
-                races = hosting.races(&self.render_steps(&execution.happened)?, execution.back_to);
+                let steps = self.render_steps(&execution.happened)?;
+                let refutes_liveness = matches!(evidence, Evidence::FairCounterexample);
+                races = hosting.races(&steps, execution.back_to, refutes_liveness);
             }
         }
         Ok(Listing { notes, races, ..self.listing(&execution)? })

@@ -33,10 +33,14 @@ pub(crate) fn change_of<P: Peer>(me: P, view: &[P], peer: P) -> Option<Change<P>
     (!is_taken).then_some(Change::Up(peer))
 }
 
-/// Applies a change. A view lists its peers in the order in which they came up.
-pub(crate) fn apply<P: Peer>(view: &mut Vec<P>, change: Change<P>) {
+/// Applies a change. A new neighbour can take any position, which `position` chooses.
+pub(crate) fn apply<P: Peer>(
+    view: &mut Vec<P>,
+    change: Change<P>,
+    position: impl FnOnce(&[P]) -> usize,
+) {
     match change {
-        Change::Up(peer) => view.push(peer),
+        Change::Up(peer) => view.insert(position(view), peer),
         Change::Down(peer) => view.retain(|it| *it != peer),
     }
 }

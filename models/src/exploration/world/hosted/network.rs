@@ -12,6 +12,11 @@ use crate::world::transitions::state::Flight;
 use crate::world::{Engine, Scheduler, State};
 
 impl Engine {
+    /// The largest number of messages that one step has sent so far.
+    pub(crate) fn largest_burst(&self) -> usize {
+        self.steps().largest_burst
+    }
+
     /// A fork whose network drops arbitrary messages while it holds more than `in_flight`.
     pub(crate) fn dropping_above(&self, in_flight: usize) -> Self {
         let mut fork = self.fork();

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::Call;
 use super::detector::apply;
 use crate::lists::shuffle;
+use crate::world::nodes::orders::{reorder, reorder_view};
 use crate::world::nodes::typed::HostAccess;
 use crate::{ModelPeer, panic_message};
 
@@ -69,6 +70,7 @@ pub(crate) struct HostedNode<X: Protocol<ModelPeer>> {
 /// Who keeps the view. Stored traces encode the first two variants as `false` and `true`.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Keeper {
+    /// The host appends each new neighbour.
     Host,
     /// The view is cleared after each step. The checker supplies a view before every step, so views do
     /// not multiply the stored states.
@@ -80,12 +82,14 @@ pub(super) enum Keeper {
     },
     /// The node draws the order of its first view when it starts. This keeper then takes over.
     AfterShuffle(Box<Self>),
+    /// The host draws the position of each new neighbour, as a real one does.
+    ShufflingHost,
 }
 
 impl Keeper {
     fn first_view(&self) -> Option<&FirstView> {
         match self {
-            Self::Host | Self::Checker => None,
+            Self::Host | Self::ShufflingHost | Self::Checker => None,
             Self::Protocol { first_view, .. } => Some(first_view),
             Self::AfterShuffle(keeper) => keeper.first_view(),
         }
@@ -96,20 +100,6 @@ impl Keeper {
         let Self::AfterShuffle(keeper) = self else { return false };
         *self = Self::clone(keeper);
         true
-    }
-}
-
-/// Puts the peers into this order, or sorts them if `order` is empty.
-fn reorder(peers: &mut [ModelPeer], order: &[ModelPeer]) {
-    peers.sort_unstable_by_key(|peer| (order.iter().position(|it| it == peer), *peer));
-}
-
-fn reorder_view(view: &mut Neighborhood<ModelPeer>, order: &[ModelPeer]) {
-    let mut peers = view.peers().to_vec();
-    reorder(&mut peers, order);
-    for peer in peers {
-        view.remove(&peer);
-        view.add(peer).expect("the peer was just in the view");
     }
 }
 
@@ -181,6 +171,9 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
     }
 
     fn reorder(node: &mut Node<ModelPeer, Self>, order: &[ModelPeer]) {
+        if !node.protocol.is_in_overlay() && !order.is_empty() {
+            node.protocol.view = order.into();
+        }
         reorder(&mut node.protocol.view, order);
         reorder_view(&mut node.neighborhood, order);
         if let Keeper::Protocol { first_view, .. } = &mut node.protocol.keeper {
@@ -218,6 +211,18 @@ impl<X: Protocol<ModelPeer>> HostedNode<X> {
             ordered_peers: Self::ordered_peers,
             reorder: Self::reorder,
         }
+    }
+
+    fn change_view(&mut self, context: &mut Cx<'_, Self>, change: Change<ModelPeer>) {
+        // To try another position of a new neighbour, the checker puts it into the view beforehand.
+        if matches!(change, Change::Up(peer) if self.view.contains(&peer)) {
+            return;
+        }
+        let position = |view: &[ModelPeer]| match self.keeper {
+            Keeper::ShufflingHost => view.len() - context.random(view.len() as u32 + 1) as usize,
+            _ => view.len(),
+        };
+        apply(&mut self.view, change, position);
     }
 
     /// Runs a handler of the user's protocol. The handler must not panic or call `to_contact`. Outside an
@@ -349,7 +354,7 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for HostedNode<X> {
                 _ = context.remove_failed(change.peer())
             }
             Input::Change(change) => {
-                apply(&mut self.view, change);
+                self.change_view(context, change);
                 self.step(context, |it, context| it.on_neighbor(context, change));
             }
         }

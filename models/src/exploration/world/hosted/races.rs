@@ -38,7 +38,12 @@ struct Timeline<'a> {
 
 impl Hosting {
     /// A line for each assumption that would rule out a step of this counterexample.
-    pub(crate) fn races(&self, steps: &[RenderedStep], back_to: Option<usize>) -> Vec<String> {
+    pub(crate) fn races(
+        &self,
+        steps: &[RenderedStep],
+        back_to: Option<usize>,
+        refutes_liveness: bool,
+    ) -> Vec<String> {
         let cycle = back_to.unwrap_or(steps.len())..steps.len();
         let printed = Vec::from_iter((0..steps.len()).chain(cycle.clone()).chain(cycle.clone()));
         let numbered = printed.iter().enumerate();
@@ -48,7 +53,8 @@ impl Hosting {
 
         let mut lines = Vec::new();
         if self.assumptions.delays != Delays::Short {
-            lines.extend(timeline.advise_on_timers(steps.len()..steps.len() + cycle.len()));
+            let second_pass = steps.len()..steps.len() + cycle.len();
+            lines.extend(timeline.advise_on_timers(second_pass, refutes_liveness));
         }
         if !self.assumptions.ordered_links {
             lines.extend(timeline.advise_on_links());
@@ -95,15 +101,26 @@ fn events(step: &RenderedStep) -> Vec<Event<'_>> {
 
 impl Timeline<'_> {
     /// `second_pass` has the steps of the cycle's second pass. An early timer there recurs for ever.
-    fn advise_on_timers(&self, second_pass: Range<usize>) -> Option<String> {
+    ///
+    /// A protocol that never recovers from one early timer has a bug, which `Delays::Short` would only hide.
+    fn advise_on_timers(
+        &self,
+        second_pass: Range<usize>,
+        refutes_liveness: bool,
+    ) -> Option<String> {
         let early = self.early_timers();
-        let (at, delays) = match early.iter().find(|at| second_pass.contains(at)) {
-            Some(at) => (at, Delays::EventuallyShort),
-            None => (early.first().filter(|at| **at < second_pass.start)?, Delays::Short),
+        let first = early.first().filter(|at| **at < second_pass.start);
+        let (at, advice) = match early.iter().find(|at| second_pass.contains(at)) {
+            Some(at) => (at, "`delays(Delays::EventuallyShort)` rules out this run"),
+            None if refutes_liveness => {
+                (first?, "that also happens in a real network, so the protocol must recover")
+            }
+            None => {
+                (first?, "`delays(Delays::Short)` rules out this run, but no real network does")
+            }
         };
         Some(format!(
-            "  note: in step {}, a timer fires before the messages in flight have arrived; \
-             `delays(Delays::{delays:?})` rules out this run",
+            "  note: in step {}, a timer fires before the messages in flight have arrived; {advice}",
             self.printed[*at] + 1
         ))
     }

@@ -11,6 +11,7 @@
 use std::sync::Arc;
 
 use hashbrown::{HashMap, HashSet};
+use rumormill_core::Change;
 
 use super::detector::{Membership, PeerList};
 use super::environment::Environment;
@@ -133,7 +134,8 @@ impl Environment<'_> {
         let me = steps.summary(local).me;
         let nothing = [Outcome { weight: Weight::ONE, local, sends: Vec::new() }];
         for view in self.membership.views(me) {
-            for change in self.membership.changes(me, &view) {
+            // The views come in every order, so a new neighbour takes every position.
+            for change in view.iter().flat_map(|peer| [Change::Up(*peer), Change::Down(*peer)]) {
                 if self.with_view(steps, local, view, NodeInput::Change(change))?[..] != nothing {
                     let details = "it reacts to a change of its view".into();
                     return Err(WorldError::OrderMatters { node: me.place(), details });

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
+use rumormill_core::{Change, Neighborhood};
+
 use super::steps::{Steps, merge};
+use crate::ModelPeer;
 use crate::lists::permutations;
 use crate::world::evidence::difference::by_result;
 use crate::world::{NodeInput, Rules};
@@ -21,12 +24,15 @@ pub(crate) enum Order {
     Timers,
     /// The order in which a node gets its messages of one wave in lockstep.
     Arrivals,
-    /// The order of the peers in a node's first view.
+    /// The order of the peers in a node's first view, and the position of each neighbour that its host adds.
     Views,
+    /// The round in which a timer from the start fires, if its duration spans several rounds. The kept round is
+    /// the last of them.
+    Jitter,
 }
 
 impl Order {
-    pub(crate) const ALL: [Self; 3] = [Self::Timers, Self::Arrivals, Self::Views];
+    pub(crate) const ALL: [Self; 4] = [Self::Timers, Self::Arrivals, Self::Views, Self::Jitter];
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -83,6 +89,21 @@ impl Orders {
     }
 }
 
+/// Puts the peers into this order, or sorts them if `order` is empty.
+pub(crate) fn reorder(peers: &mut [ModelPeer], order: &[ModelPeer]) {
+    peers.sort_unstable_by_key(|peer| (order.iter().position(|it| it == peer), *peer));
+}
+
+/// Like [`reorder`], for the peers of a view.
+pub(crate) fn reorder_view(view: &mut Neighborhood<ModelPeer>, order: &[ModelPeer]) {
+    let mut peers = view.peers().to_vec();
+    reorder(&mut peers, order);
+    for peer in peers {
+        view.remove(&peer);
+        view.add(peer).expect("the peer was just in the view");
+    }
+}
+
 impl Steps {
     /// Tries a step that reads its view with each order of that view.
     pub(crate) fn watch_view(&mut self, rules: &Rules, local: u32, input: NodeInput) {
@@ -91,7 +112,10 @@ impl Steps {
         if is_covered || !rules.orders.is_watched(Order::Views) {
             return;
         }
-        let peers = self.machines.ordered_peers(local);
+        let mut peers = self.machines.ordered_peers(local);
+        if let NodeInput::Change(Change::Up(new)) = input {
+            peers.push(new);
+        }
         if peers.len() < 2 {
             return;
         }

@@ -8,7 +8,7 @@ use rumormill_core::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorde
 use super::application::Application;
 use super::local::{Armed, Deadline, Local};
 use crate::ModelPeer;
-use crate::durations::{rounds_of, tick_in_round};
+use crate::durations::{draw_round, rounds_of, tick_in_round};
 use crate::lists::mapped;
 use crate::world::Scheduler;
 use crate::world::transitions::assumptions::Assumptions;
@@ -36,6 +36,8 @@ pub(crate) struct Clock {
     pub(crate) round: Option<Ticks>,
     /// Whether a timer keeps its deadline within its round.
     pub(crate) has_deadlines: bool,
+    /// Whether a timer from the start fires in a random round of its duration, instead of in the last.
+    pub(crate) draws_first_rounds: bool,
     pub(crate) assumptions: Assumptions,
 }
 
@@ -73,7 +75,7 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
             run.undone_changes += effects.undone_changes();
             let effects = mapped(effects.iter(), owned);
             for effect in &effects {
-                run.carry_out(effect, clock, matches!(event, Event::Start));
+                run.carry_out(effect, clock, matches!(event, Event::Start), random);
                 let Local { node, application: remembered, .. } = &mut run.local;
                 let requests = application.on_effect(node.me(), remembered, effect);
                 events.append(&mut mapped(requests, Event::Request));
@@ -87,7 +89,13 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
         run
     }
 
-    fn carry_out(&mut self, effect: &Effect<'_, ModelPeer, X>, clock: Clock, is_start: bool) {
+    fn carry_out(
+        &mut self,
+        effect: &Effect<'_, ModelPeer, X>,
+        clock: Clock,
+        is_start: bool,
+        random: &mut dyn Randomness,
+    ) {
         match effect {
             Effect::Send { to, message } => {
                 for &peer in to.iter() {
@@ -95,7 +103,9 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
                 }
             }
             Effect::Arm { timer, after } => {
-                self.local.arm(armed(clock, is_start, *timer, *after));
+                let round = clock.round.filter(|_| is_start && clock.draws_first_rounds);
+                let after = round.map_or(*after, |round| draw_round(*after, round, random));
+                self.local.arm(armed(clock, is_start, *timer, after));
             }
             Effect::Disarm { timer } => self.local.disarm(*timer),
             Effect::Notify(_) => {}

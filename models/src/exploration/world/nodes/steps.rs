@@ -141,6 +141,8 @@ pub(crate) struct Steps<M: ?Sized = dyn Machines> {
     pub(crate) partitions: u64,
     /// The union of [`Outcomes::postponed`] over all steps.
     pub(crate) ever_postponed: BTreeSet<u32>,
+    /// The largest number of messages that one step has sent.
+    pub(crate) largest_burst: usize,
     pub(crate) machines: M,
 }
 
@@ -156,6 +158,7 @@ impl<M> Steps<M> {
             tally,
             partitions: 0,
             ever_postponed: BTreeSet::new(),
+            largest_burst: 0,
             machines,
         }
     }
@@ -233,6 +236,8 @@ impl Steps {
         }
         let postponed = self.machines.take_postponed().into_boxed_slice();
         self.ever_postponed.extend(&postponed);
+        let bursts = outcomes.iter().map(|it| it.sends.len());
+        self.largest_burst = bursts.fold(self.largest_burst, usize::max);
         self.known.push(Arc::new(Outcomes { list: outcomes, cost, reads_view, postponed }));
         self.indices.insert((local, input), index as u32);
         if rules.has_classes() {

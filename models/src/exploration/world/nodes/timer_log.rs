@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_core::Ticks;
 
-use crate::durations::Durations;
+use crate::ModelPeer;
+use crate::durations::{Durations, rounds_of};
 use crate::world::Engine;
 
 /// The timers that one step has set, by their interned keys, with their durations.
@@ -15,10 +16,16 @@ pub(crate) type Settings = BTreeMap<u32, Ticks>;
 pub(crate) struct TimerLog {
     /// The distinct settings of all steps so far.
     settings: BTreeSet<Settings>,
+    /// The distinct settings of each node's start.
+    starts: BTreeMap<ModelPeer, BTreeSet<Settings>>,
     durations: Durations<u32>,
 }
 
 impl TimerLog {
+    pub(crate) fn on_start(&mut self, node: ModelPeer, settings: Settings) {
+        self.starts.entry(node).or_default().insert(settings);
+    }
+
     pub(crate) fn on_step(&mut self, fired: Option<u32>, settings: Settings) {
         fired.into_iter().for_each(|timer| self.durations.on_fired(timer));
         settings.iter().for_each(|(timer, duration)| self.durations.on_set(*timer, *duration));
@@ -41,6 +48,17 @@ impl Engine {
         let mut named = Durations::default();
         machines.timer_log().durations.add_to(&mut named, |timer| machines.show_timer(*timer));
         named
+    }
+
+    /// The number of ways in which the jitter can spread the timers from the start over rounds of this length.
+    pub(crate) fn first_rounds(&self, round: Ticks) -> usize {
+        let of_start = |start: &Settings| {
+            let rounds = start.values().map(|duration| rounds_of(*duration, round) as usize);
+            rounds.fold(1, usize::saturating_mul)
+        };
+        let machines = &self.steps().machines;
+        let nodes = machines.timer_log().starts.values();
+        nodes.filter_map(|starts| starts.iter().map(of_start).max()).fold(1, usize::saturating_mul)
     }
 
     /// The pairs of interned timers of which the second cannot really fire while the first is armed.

@@ -263,7 +263,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         ExplainedOutcome { outcome: Outcome { weight, local, sends }, handled: run.handled }
     }
 
-    fn log_timers(&mut self, step: &[Handled<X>]) {
+    fn log_timers(&mut self, node: ModelPeer, step: &[Handled<X>]) {
         let mut fired = None;
         let mut settings = Settings::new();
         for Handled { event, effects, .. } in step {
@@ -275,6 +275,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
                     settings.insert(self.timers.number(*timer), *after);
                 }
             }
+        }
+        if let Some(Handled { event: Event::Start, .. }) = step.first() {
+            self.timer_log.on_start(node, settings.clone());
         }
         self.timer_log.on_step(fired, settings);
     }
@@ -317,7 +320,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
     ) -> Result<Vec<Outcome>, DrawError> {
         let runs = self.run_all(local, input, tally)?;
         if self.host.is_some() || self.clock.round.is_some() {
-            runs.iter().for_each(|run| self.log_timers(&run.handled));
+            let node = self.summary(local).me;
+            runs.iter().for_each(|run| self.log_timers(node, &run.handled));
         }
         if self.host.is_some() {
             self.postponed.clear();

@@ -87,14 +87,14 @@ impl Model {
         match *input {
             Input::Start => {
                 self.views.insert(me, Vec::new());
-                view.iter().try_for_each(|peer| self.change(me, Change::Up(*peer)))?;
+                view.iter().try_for_each(|peer| self.change(me, Change::Up(*peer), view))?;
                 let is_missing = |it: &SocketPeer| !view.contains(it) && !it.shares_place_with(&me);
                 self.note([(
                     Behaviour::StartWithoutRunningPeer,
                     self.running.iter().any(is_missing),
                 )]);
             }
-            Input::Change(change) => self.change(me, change)?,
+            Input::Change(change) => self.change(me, change, view)?,
             Input::Request { has_room } => require(has_room, "a request waits for room")?,
             Input::Received(from, serial) => self.receive(me, from, serial)?,
             Input::Sent(serial, ref all) => self.sent.extend(all.iter().map(|to| {
@@ -105,11 +105,18 @@ impl Model {
         require(self.views[&me] == view, "a view is the result of its changes")
     }
 
-    fn change(&mut self, me: SocketPeer, change: Change<SocketPeer>) -> Verdict {
+    /// A new neighbour takes the position that it has in the `observed` view.
+    fn change(
+        &mut self,
+        me: SocketPeer,
+        change: Change<SocketPeer>,
+        observed: &[SocketPeer],
+    ) -> Verdict {
         let (peer, view) = (change.peer(), self.views.entry(me).or_default());
         require(!peer.is_contact(), "a neighbour is a process")?;
         require(change_of(me, view, peer) == Some(change), "the model has each change")?;
-        apply(view, change);
+        let predecessors = observed.iter().take_while(|it| **it != peer).count();
+        apply(view, change, |view| predecessors.min(view.len()));
         let (is_new, has_stopped) = (self.met.insert((me, peer)), self.stopped.contains(&peer));
         let has_restarted = self.met.iter().any(|it| it.0 == me && peer.supersedes(&it.1));
         match change {

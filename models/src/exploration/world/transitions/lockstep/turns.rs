@@ -143,6 +143,19 @@ impl Paths {
         Ok(())
     }
 
+    /// Splits each path into one that loses this message, and one that keeps it.
+    fn losing(self, flight: Flight, loss: Weight) -> Result<Self, WorldError> {
+        let mut split = Self::default();
+        for (progress, path) in self.0 {
+            let mut rest = progress.clone();
+            rest.inbox.retain(|it| *it != flight);
+            split.add(rest, path.then(loss, RoundEvent::Lost { flight })?)?;
+            split
+                .add(progress, Path { weight: times(path.weight, Weight::ONE - loss)?, ..path })?;
+        }
+        Ok(split)
+    }
+
     fn has_results_of(&self, other: &Self) -> bool {
         let [ours, theirs] =
             [self, other].map(|paths| paths.0.iter().map(|it| (it.0, it.1.weight)));
@@ -187,32 +200,53 @@ impl Runner<'_> {
     }
 
     /// Delivers or loses each message of the inbox.
+    ///
+    /// A lost message must not hold up those behind it. So if a link has a queue, all losses come first.
+    /// Otherwise each message is lost in its turn, which gives the same results with fewer paths.
     fn receive(&mut self, local: u32, inbox: &[Flight], next: Next) -> Result<Paths, WorldError> {
-        let loss = self.rules.faults.loss.chance();
+        let mut loss = self.rules.faults.loss.chance();
         let mut paths = Paths::beginning(local, inbox, Weight::ONE);
+        if inbox.iter().any(|flight| flight.ticks > 0) {
+            paths = inbox.iter().try_fold(paths, |paths, flight| paths.losing(*flight, loss))?;
+            loss = Weight::ZERO;
+        }
         for _ in inbox {
-            for (progress, path) in std::mem::take(&mut paths).0 {
-                for (index, chance) in next(&progress.inbox) {
-                    let mut rest = progress.clone();
-                    let flight = rest.inbox.remove(index);
-                    let arrives = times(chance, Weight::ONE - loss)?;
-                    let outcomes = self.steps.outcomes(self.rules, rest.local, flight.input())?;
-                    for (number, outcome) in outcomes.iter().enumerate() {
-                        let sent = outcome.sends.len();
-                        let event = RoundEvent::Delivered { flight, outcome: number, sent };
-                        let longer = path.then(times(arrives, outcome.weight)?, event)?;
-                        paths.add(rest.after(outcome, self.rules), longer)?;
-                    }
-                    if !loss.is_zero() {
-                        paths.add(
-                            rest,
-                            path.then(times(chance, loss)?, RoundEvent::Lost { flight })?,
-                        )?;
-                    }
+            paths = self.receive_next(paths, next, loss)?;
+        }
+        Ok(paths)
+    }
+
+    /// Delivers or loses one more message on each path that has one left.
+    fn receive_next(
+        &mut self,
+        paths: Paths,
+        next: Next,
+        loss: Weight,
+    ) -> Result<Paths, WorldError> {
+        let mut longer = Paths::default();
+        for (progress, path) in paths.0 {
+            if progress.inbox.is_empty() {
+                longer.add(progress, path)?;
+                continue;
+            }
+            for (index, chance) in next(&progress.inbox) {
+                let mut rest = progress.clone();
+                let flight = rest.inbox.remove(index);
+                let arrives = times(chance, Weight::ONE - loss)?;
+                let outcomes = self.steps.outcomes(self.rules, rest.local, flight.input())?;
+                for (number, outcome) in outcomes.iter().enumerate() {
+                    let sent = outcome.sends.len();
+                    let event = RoundEvent::Delivered { flight, outcome: number, sent };
+                    let delivered = path.then(times(arrives, outcome.weight)?, event)?;
+                    longer.add(rest.after(outcome, self.rules), delivered)?;
+                }
+                if !loss.is_zero() {
+                    longer
+                        .add(rest, path.then(times(chance, loss)?, RoundEvent::Lost { flight })?)?;
                 }
             }
         }
-        Ok(paths)
+        Ok(longer)
     }
 
     fn timers_commute(&mut self, local: u32) -> Result<bool, WorldError> {
