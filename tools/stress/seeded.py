@@ -61,9 +61,6 @@ BUGS = {
     "most-of-the-list-is-a-quorum": Bug(
         "protocols/pruning.rs", "members.min((2 * whole).saturating_sub(1))", "0"
     ),
-    "a-departure-counts-at-once": Bug(
-        "cluster/lifecycle/counts.rs", "self.fading(members)", "0"
-    ),
     "a-minority-lets-members-expire": Bug(
         "cluster/lifecycle/expiry.rs", "2 * live <= self.peak", "false", search="--seed=126"
     ),
@@ -391,6 +388,10 @@ HOST_BUGS = {
 
 # Each bug follows a part of the name of the test in stress/regressions.rs that must catch it.
 REGRESSIONS = {
+    "a-departure-counts-at-once": (
+        "a_node_that_lacks_the_live_members",
+        Bug("cluster/lifecycle/counts.rs", "self.fading(members)", "0"),
+    ),
     "any-decision-to-forget-counts-at-once": (
         "a_node_that_lacks_the_live_members",
         Bug("cluster/lifecycle/wire.rs", "list.digest() == digest", "true"),
