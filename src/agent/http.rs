@@ -14,6 +14,7 @@ mod members;
 mod messages;
 pub(super) mod metrics;
 mod monitoring;
+mod page;
 mod problem;
 mod queries;
 mod query;

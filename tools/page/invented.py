@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-PAGE = Path(__file__).parents[2] / "src/agent/http/page.html"
+PAGE = Path(__file__).parents[2] / "src/agent/http/page"
 
 KEY = "a2V5"
 
@@ -24,6 +24,20 @@ KEYS = [
 
 def now() -> int:
     return round(time.time() * 1000)
+
+
+def page() -> str:
+    """Assembles the page from the working files, as `page.rs` does."""
+    parts = {
+        "key": KEY,
+        "now": str(now()),
+        "style": (PAGE / "style.css").read_text(),
+        "script": (PAGE / "main.js").read_text(),
+    }
+    html = (PAGE / "index.html").read_text()
+    for name, part in parts.items():
+        html = html.replace("{{" + name + "}}", part)
+    return html
 
 
 def member(number: int, state: str = "alive", minutes: float = 60, **more: Any) -> Status:
@@ -166,8 +180,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Security-Policy", policy + "connect-src 'self'; img-src data:")
         self.send_header("Content-Type", "text/html; charset=utf-8")
         self.end_headers()
-        page = PAGE.read_text().replace("{{key}}", KEY).replace("{{now}}", str(now()))
-        self.wfile.write(page.encode())
+        self.wfile.write(page().encode())
 
     def log_message(self, *_: Any) -> None:
         """Says nothing."""

@@ -3,25 +3,21 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
-use rand::TryRng;
-use rand::rngs::SysRng;
 use tokio::time::timeout;
 
 use super::client::Client;
 use super::exchange::{Exchange, Failure, Upload};
 use super::guard::{Access, Guard, Refusal};
+use super::page::page;
 use super::query::{Query, decode};
 use super::response::{EVENTS, JSON, Response, content, json, marked, stream, text};
 use super::routes::Route;
 use super::updates::Updates;
 use super::{admission, conditions, metrics};
 use crate::agent::protocol::request::Edit;
-use crate::agent::protocol::status::now;
 use crate::agent::service::slots::{Kind, Slot};
 use crate::agent::service::{Result, Service, count_refused};
 use crate::cluster::NotReady;
@@ -29,8 +25,6 @@ use crate::cluster::NotReady;
 /// How long `/ready` waits for the map to synchronise. This is enough for a small map, and is half
 /// of Kubernetes' default probe timeout.
 const READY_TIMEOUT: Duration = Duration::from_millis(500);
-
-const PAGE: &str = include_str!("page.html");
 
 const DESCRIPTION: &str = include_str!("openapi.json");
 
@@ -191,21 +185,6 @@ async fn ready(service: &Service) -> Response {
         (Ok(()), _) => COPYING,
     };
     text(StatusCode::SERVICE_UNAVAILABLE, obstacle)
-}
-
-/// The status page. Its content security policy allows only the script and the style with this response's nonce.
-fn page() -> Result<Response> {
-    let mut key = [0; 16];
-    SysRng.try_fill_bytes(&mut key)?;
-    let key = BASE64_STANDARD.encode(key);
-    let policy = format!(
-        "default-src 'none'; script-src 'nonce-{key}'; style-src 'nonce-{key}'; connect-src 'self'; img-src data:; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-    );
-    let page = PAGE.replace("{{key}}", &key).replace("{{now}}", &now().to_string());
-    let mut response = content("text/html; charset=utf-8", page);
-    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy.try_into()?);
-    Ok(response)
 }
 
 fn description() -> Response {
