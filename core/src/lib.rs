@@ -125,6 +125,9 @@ pub mod unstable {
     pub mod departure {
         pub use crate::protocols::departure::*;
     }
+    pub mod duration {
+        pub use crate::cluster::config::duration::parse;
+    }
     pub mod events {
         pub use crate::cluster::event::messages::Messages;
     }

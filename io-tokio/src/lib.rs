@@ -58,5 +58,5 @@ pub use system::epoch_now;
 pub use self::{
     log::warn_of_missing_key,
     net::bind::is_on_network,
-    text::{NotText, decode_text},
+    text::{NotText, TextDecoder, decode_text},
 };

@@ -1,93 +1,60 @@
-//! Decodes user-written text files: keys, settings and lists.
+//! Decodes user-written text: keys, settings, lists and imports.
 
+use encoding_rs::{Decoder, DecoderResult, UTF_8};
 use zeroize::Zeroizing;
 
-/// The error of [`decode_text`].
+/// The input is neither UTF-8, nor UTF-16 with a byte-order mark.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum NotText {
-    /// The file contains NUL bytes, as UTF-16 without a byte-order mark does.
-    #[error(
-        "line {line} has a NUL byte: the file seems to be in UTF-16 without a byte-order mark; save it as UTF-8"
-    )]
-    Unmarked {
-        /// The number of the line, from 1.
-        line: usize,
-    },
-    /// A line is not in UTF-8.
-    #[error(
-        "line {line} is not in UTF-8: the file seems to be in a code page such as Windows-1252; save it as UTF-8"
-    )]
-    CodePage {
-        /// The number of the line, from 1.
-        line: usize,
-    },
-    /// The file has a UTF-16 byte-order mark, but a line is not valid UTF-16.
-    #[error("line {line} is not valid UTF-16; save it as UTF-8")]
-    Utf16 {
-        /// The number of the line, from 1.
-        line: usize,
-    },
+#[error("line {line} is not valid text; save the file as UTF-8")]
+pub struct NotText {
+    line: usize,
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte-order mark. Strips the mark, and converts the line endings `\r\n` and `\r` to
-/// `\n`. The result may be a secret, so it is zeroed on drop.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark, in pieces of any length. Strips the mark.
+pub struct TextDecoder {
+    decoder: Decoder,
+    /// The numbers of `\n` and of `\r` so far. Either of them counts the lines.
+    endings: [usize; 2],
+}
+
+impl Default for TextDecoder {
+    fn default() -> Self {
+        Self { decoder: UTF_8.new_decoder(), endings: [0; 2] }
+    }
+}
+
+impl TextDecoder {
+    /// Decodes the next piece. The result may be a secret, so it is allocated once, and zeroed on drop.
+    ///
+    /// # Errors
+    /// When the bytes are in another encoding. A NUL is an error, or UTF-16 without a mark would pass for UTF-8.
+    pub fn decode(&mut self, bytes: &[u8], is_last: bool) -> Result<Zeroizing<String>, NotText> {
+        let Self { decoder, endings } = self;
+        let longest = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+        let mut text =
+            Zeroizing::new(String::with_capacity(longest.expect("the bytes are in memory")));
+        let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, is_last);
+        let valid = text.split('\0').next().unwrap_or_default();
+        endings[0] += valid.matches('\n').count();
+        endings[1] += valid.matches('\r').count();
+        if result != DecoderResult::InputEmpty || valid.len() < text.len() {
+            return Err(NotText { line: 1 + endings[0].max(endings[1]) });
+        }
+        Ok(text)
+    }
+}
+
+/// Decodes a whole file as [`TextDecoder`] does, and converts the line endings `\r\n` and `\r` to `\n`.
 ///
 /// # Errors
 /// When a line is in another encoding.
 pub fn decode_text(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
-    match bytes {
-        [0xff, 0xfe, units @ ..] => from_utf16(units, u16::from_le_bytes),
-        [0xfe, 0xff, units @ ..] => from_utf16(units, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => from_utf8(text),
-    }
-}
-
-fn from_utf8(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
-    let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-    let valid = valid.split('\0').next().unwrap_or_default();
-    let text = with_newlines(valid.chars(), valid.len());
-    if valid.len() == bytes.len() {
-        return Ok(text);
-    }
-    let line = last_line(&text);
-    Err(if bytes.contains(&0) { NotText::Unmarked { line } } else { NotText::CodePage { line } })
-}
-
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Zeroizing<String>, NotText> {
-    let (units, rest) = bytes.as_chunks();
-    // A leftover byte is half a code unit, which is as invalid as an unpaired surrogate.
-    let rest = rest.iter().map(|_| 0xd800);
-    let characters = char::decode_utf16(units.iter().map(|&pair| unit(pair)).chain(rest));
-    let mut is_valid = true;
-    let valid = characters.map_while(|character| {
-        let character = character.ok().filter(|&character| character != '\0');
-        is_valid = character.is_some();
-        character
-    });
-    // A unit takes up to three bytes in UTF-8.
-    let text = with_newlines(valid, 3 * units.len());
-    if is_valid { Ok(text) } else { Err(NotText::Utf16 { line: last_line(&text) }) }
-}
-
-/// Collects the characters, and normalises the line endings. `limit` bounds the length, so the buffer never reallocates
-/// and leaves no copy in memory.
-fn with_newlines(characters: impl Iterator<Item = char>, limit: usize) -> Zeroizing<String> {
-    let mut text = Zeroizing::new(String::with_capacity(limit));
-    let mut last = None;
-    for character in characters {
-        match (last.replace(character), character) {
-            (Some('\r'), '\n') => {}
-            (_, '\r') => text.push('\n'),
-            _ => text.push(character),
-        }
-    }
-    text
-}
-
-/// The number of the line in which a text ends.
-fn last_line(text: &str) -> usize {
-    1 + text.matches('\n').count()
+    let decoded = TextDecoder::default().decode(bytes, true)?;
+    let mut pieces = decoded.split('\r');
+    let mut text = Zeroizing::new(String::with_capacity(decoded.len()));
+    text.extend(pieces.next());
+    text.extend(pieces.flat_map(|it| ["\n", it.strip_prefix('\n').unwrap_or(it)]));
+    Ok(text)
 }
 
 #[cfg(test)]
@@ -118,19 +85,28 @@ mod tests {
     }
 
     #[test]
-    fn an_ambiguous_encoding_is_refused_with_the_line_and_the_fix() {
+    fn another_encoding_is_refused_with_the_line() {
         let marked = |units: &[u16]| units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
-        let wrong: [(Vec<u8>, NotText); 6] = [
-            (b"one\r\ntwo\rcaf\xe9\n".into(), NotText::CodePage { line: 3 }),
-            (utf16("one", u16::to_le_bytes), NotText::Unmarked { line: 1 }),
-            (utf16("é", u16::to_le_bytes), NotText::Unmarked { line: 1 }),
-            (marked(&[0xfeff, 0x0a, 0xd800, 0x41]), NotText::Utf16 { line: 2 }),
-            (vec![0xff, 0xfe, 0x0a, 0, 0x41], NotText::Utf16 { line: 2 }),
-            (vec![0xff, 0xfe, 0, 0, 0x41, 0, 0, 0], NotText::Utf16 { line: 1 }),
+        let wrong: [(Vec<u8>, usize); 6] = [
+            (b"one\r\ntwo\rcaf\xe9\n".into(), 3),
+            (utf16("one", u16::to_le_bytes), 1),
+            (utf16("é", u16::to_le_bytes), 1),
+            (marked(&[0xfeff, 0x0a, 0xd800, 0x41]), 2),
+            (vec![0xff, 0xfe, 0x0a, 0, 0x41], 2),
+            (vec![0xff, 0xfe, 0, 0, 0x41, 0, 0, 0], 1),
         ];
-        for (file, reason) in wrong {
-            assert_eq!(decode_text(&file), Err(reason), "{file:?}");
-            assert!(reason.to_string().ends_with("save it as UTF-8"), "{reason}");
+        for (file, line) in wrong {
+            assert_eq!(decode_text(&file), Err(NotText { line }), "{file:?}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn bytes_without_a_mark_are_read_unchanged_or_refused(
+            bytes in proptest::collection::vec(proptest::sample::select(&b"a\n\0\xc3\xa9"[..]), 0..6),
+        ) {
+            let expected = str::from_utf8(&bytes).ok().filter(|it| !it.contains('\0'));
+            assert_eq!(decode_text(&bytes).ok().as_deref().map(String::as_str), expected);
         }
     }
 }

@@ -65,12 +65,12 @@ fn a_key_may_be_in_base64_and_a_raw_or_short_one_is_refused_with_advice() {
     };
     assert_eq!(check(format!("{BASE64}\r\n").as_bytes()).code, Some(0));
     for (content, advice) in [
-        (&[0xe9; 32][..], "a raw key of 32 bytes; replace it by the output of `base64 < FILE`"),
-        (&[0xe9, 0].repeat(16), "a raw key of 32 bytes"),
-        (&[0xe9; 16], "binary, and not a key of 32 bytes; `rumormill keygen`"),
-        (&[0xe9, 1].repeat(32), "binary, and not a key of 32 bytes"),
+        (&[0xe9; 32][..], "in hexadecimal or base64, as `rumormill keygen` writes it"),
         (b"cg8StVXbQJ0gPvMd9o7yrg==\n", "with 16 or 24 bytes, are too short); `rumormill keygen`"),
-        (&[b"# Schl\xfcssel\n", BASE64.as_bytes()].concat(), "Windows-1252"),
+        (
+            &[b"# Schl\xfcssel\n", BASE64.as_bytes()].concat(),
+            "line 1 is not valid text; save the file as UTF-8",
+        ),
     ] {
         let refused = check(content);
         assert!(refused.error().contains(advice), "{refused:?}");

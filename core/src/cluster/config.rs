@@ -1,6 +1,6 @@
 //! The settings of a node, and their validation.
 
-mod duration;
+pub(crate) mod duration;
 pub(crate) mod layers;
 mod limits;
 
@@ -54,7 +54,7 @@ const MAX_DATAGRAM_TAG: &str = "max-datagram";
 /// `label`, `max_datagram` and the presence of `overlay` must be the same on all nodes: the
 /// handshake fails otherwise, and names the setting. Everything else may differ.
 ///
-/// With serde, every field is optional, and a duration is a text such as `"500ms"` or `"2s"`.
+/// With serde, every field is optional, and a duration is a text such as `"500ms"` or `"1.5s"`.
 ///
 /// ```
 /// # use rumormill_core as rumormill;
@@ -255,7 +255,7 @@ pub enum Preset {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Scheduler {
-    /// The seeds list the advertised address of every process, and are at most 30 s out of date. A
+    /// The seeds list the advertised address of every process, and are at most 45 s out of date. A
     /// headless Service with `publishNotReadyAddresses` is such a list.
     ///
     /// A node forgets a failed member that the list lacks, once more than half of the list has answered

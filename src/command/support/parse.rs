@@ -52,11 +52,7 @@ pub(crate) fn milliseconds(text: &str) -> Result<Duration, String> {
 
 /// A time with its unit, not zero.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let number = |unit| text.strip_suffix(unit)?.parse::<f64>().ok();
-    let units = [("ms", 0.001), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
-    let seconds = units.iter().find_map(|&(unit, length)| Some(number(unit)? * length));
-    let time = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    let time = time.filter(|time| time.as_millis() > 0);
+    let time = rumormill::unstable::duration::parse(text).filter(|time| time.as_millis() > 0);
     time.ok_or_else(|| "give a time above 0 in ms, s, m or h, such as 500ms, 10s or 2m".into())
 }
 

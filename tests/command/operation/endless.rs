@@ -20,7 +20,7 @@ fn an_endless_input_is_refused_with_its_cause() {
         ("publish a --lines", "line 1 is longer than 1048576 bytes"),
         ("publish a", "more than 1048576 bytes"),
         ("kv put a", "more than 1048576 bytes"),
-        ("kv import", "nothing was imported: line 1 is not text"),
+        ("kv import", "nothing was imported: line 1 is not valid text"),
         ("replay /dev/zero", "this is not a trace"),
     ] {
         let refused = reading_zeros(&nodes, line).finish();

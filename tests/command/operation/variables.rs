@@ -93,7 +93,7 @@ fn an_error_names_its_variable() {
         ("KEY_FILE", "/none", "`rumormill keygen /none`"),
         ("SEED", "localhost:7101", "use --join"),
         ("PROBE_INTERVAL", "500", "such as 500ms"),
-        ("STALL_TIMEOUT", "1e15h", "at most 49 days"),
+        ("STALL_TIMEOUT", "1000000000000000h", "at most 49 days"),
         ("STALL_TIMEOUT", "24h", "at most 127.5s"),
     ] {
         let Finished { code, err, .. } = check(&[(name, value)], &[]);

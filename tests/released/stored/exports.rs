@@ -45,7 +45,15 @@ fn every_format_is_recognised_and_imported_to_the_same_entries() -> Result {
         let export = fs::read_to_string(folder.join(format!("{format}.jsonl")))?;
         fs::copy(folder.join(file), folder.join("input"))?;
         let stated = format!("input --format {format}");
-        for arguments in [file, "input", &stated, &format!("{format}.jsonl --format jsonl")] {
+        let exported = format!("{format}.jsonl --format jsonl");
+        let mut calls = vec![file, &stated, &exported];
+        if ["env", "csv"].contains(&format) {
+            let refused = start(&folder, "kv import input").finish();
+            assert!(refused.error().contains(&format!("--format {format}")), "{refused:?}");
+        } else {
+            calls.push("input");
+        }
+        for arguments in calls {
             kv(&format!("import {arguments}"));
             assert_eq!(kv("export"), export, "{file}: {arguments}");
             kv("delete --everything");

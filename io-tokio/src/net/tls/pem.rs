@@ -13,7 +13,7 @@ use tokio_rustls::rustls::pki_types::{
 use zeroize::Zeroizing;
 
 use super::TlsError;
-use crate::{NotText, check_secrecy, decode_text};
+use crate::{check_secrecy, decode_text};
 
 /// The maximum size of a file in bytes: about 300,000 revocations.
 const LARGEST: u64 = 16 << 20;
@@ -101,18 +101,11 @@ impl Section {
 }
 
 fn parse(bytes: &[u8]) -> Result<Vec<Section>, String> {
-    let text = match (decode_text(bytes), bytes) {
-        (_, [0x30, 0x80..=0x83, ..] | [0x30, _, 0x02, ..]) => {
-            return Err("it seems to be DER or PKCS#12; convert it to PEM with `openssl`".into());
-        }
-        (_, [b'L', b'S', b'0', b't', ..]) => {
-            return Err("it is in base64 as a whole; decode it with `base64 -d`".into());
-        }
-        (Ok(text), _) => text,
-        // PEM data is ASCII, so lossy decoding can only affect comments.
-        (Err(NotText::CodePage { .. }), _) => Zeroizing::new(String::from_utf8_lossy(bytes).into()),
-        (Err(error), _) => return Err(error.to_string()),
-    };
+    let text = decode_text(bytes)
+        .map_err(|error| format!("{error}, or convert DER and PKCS#12 to PEM with `openssl`"))?;
+    if text.starts_with("LS0t") {
+        return Err("it is in base64 as a whole; decode it with `base64 -d`".into());
+    }
     let section = |text: &str| {
         let (label, rest) = text.split_once(DASHES)?;
         let (body, _comment) = rest.split_once(&format!("{END}{label}{DASHES}"))?;
@@ -144,7 +137,7 @@ mod tests {
         ) {
             let text = format!("{comment}{}", ONE.replace('\n', &space)).repeat(2);
             let utf16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-            for file in [[b"caf\xe9", text.as_bytes()].concat(), utf16, text.into_bytes()] {
+            for file in [utf16, text.into_bytes()] {
                 prop_assert_eq!(decoded(&file), Ok(vec![vec![1, 2, 3, 4].into(); 2]));
             }
         }

@@ -101,25 +101,10 @@ fn contents(file: File) -> io::Result<Zeroizing<String>> {
     // memory.
     let mut bytes = Zeroizing::new(Vec::with_capacity(LARGEST + 1));
     file.take(LARGEST as u64).read_to_end(&mut bytes)?;
-    decode_text(&bytes).map_err(|error| match advice_on_binary(&bytes) {
-        Some(advice) => io::Error::new(ErrorKind::InvalidData, advice),
-        None => io::Error::new(ErrorKind::InvalidData, error),
+    decode_text(&bytes).map_err(|error| {
+        let advice = "with each key in hexadecimal or base64, as `rumormill keygen` writes it";
+        io::Error::new(ErrorKind::InvalidData, format!("{error}, {advice}"))
     })
-}
-
-/// What to do about a file that is not text in any encoding.
-fn advice_on_binary(bytes: &[u8]) -> Option<&'static str> {
-    // NUL does not count as binary, since UTF-16 text contains it.
-    let is_control = |byte: &u8| matches!(byte, 1..b' ') && !byte.is_ascii_whitespace();
-    match bytes.len() {
-        32 => Some(
-            "the file seems to be a raw key of 32 bytes; replace it by the output of `base64 < FILE`",
-        ),
-        length if length < 32 || bytes.iter().any(is_control) => {
-            Some("the file is binary, and not a key of 32 bytes; `rumormill keygen` creates one")
-        }
-        _ => None,
-    }
 }
 
 #[cfg(unix)]
@@ -207,7 +192,7 @@ mod tests {
         fs::write(&file, &utf16[2..])?;
         let error = read_key_file(file.path()).expect_err("it has no mark");
         let cause = std::error::Error::source(&error).expect("a cause").to_string();
-        assert!(cause.ends_with("save it as UTF-8"), "{cause}");
+        assert!(cause.contains("save the file as UTF-8"), "{cause}");
         Ok(())
     }
 }

@@ -10,44 +10,19 @@ use std::collections::{HashMap, HashSet};
 use super::Entry;
 use crate::cluster::map::InvalidEntry;
 use crate::node::{NotText, decode_text};
-pub use warnings::{Resemblance, Warnings};
+pub use warnings::Warnings;
 
 /// Why nothing is imported.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error(transparent)]
-    Encoding(NotText),
-    #[error(
-        "line {0} is not text: the input seems to be binary; export from etcd with `-w json`, or store a file as one value with `rumormill kv put KEY --file FILE`"
-    )]
-    Binary(usize),
+    Encoding(#[from] NotText),
     #[error("line {0}: {1}")]
     Line(usize, LineError),
     #[error(
         "the map would take {needed} of {capacity} bytes; delete keys, or raise --map-capacity on all nodes"
     )]
     Full { needed: u64, capacity: u64 },
-}
-
-impl ImportError {
-    /// Converts a decoding error. A NUL byte may indicate either binary data or UTF-16 without a
-    /// byte-order mark. The input counts as UTF-16 if most 16-bit units in `beginning`, its first
-    /// bytes, are ASCII characters.
-    pub fn of_encoding(error: NotText, beginning: &[u8]) -> Self {
-        let units = beginning.as_chunks::<2>().0;
-        let is_ascii = |unit: &&[u8; 2]| match **unit {
-            [0, byte] | [byte, 0] => byte.is_ascii_graphic() || byte.is_ascii_whitespace(),
-            _ => false,
-        };
-        match error {
-            NotText::Unmarked { line }
-                if units.iter().filter(is_ascii).count() <= units.len() / 2 =>
-            {
-                Self::Binary(line)
-            }
-            error => Self::Encoding(error),
-        }
-    }
 }
 
 /// What is wrong with a line.
@@ -69,6 +44,8 @@ pub enum LineError {
     Quoted,
     #[error("the key has a space; if that is intended, use entries such as {EXAMPLE}")]
     Space,
+    #[error("the key begins with a byte-order mark; import concatenated files one by one")]
+    Mark,
     #[error("line {0} has the same key; remove one of them")]
     Duplicate(usize),
     #[error(transparent)]
@@ -77,10 +54,9 @@ pub enum LineError {
 
 const EXAMPLE: &str = r#"{"key":"flags/dark-mode","text":"on"}"#;
 
-/// Parses a [text file](decode_text) into entries. Also returns warnings about lines that look like
-/// another format.
+/// Parses a [text file](decode_text) into entries. Also returns the warnings.
 pub fn parse(file: &[u8]) -> Result<(Vec<Entry>, Vec<String>), ImportError> {
-    let text = decode_text(file).map_err(|error| ImportError::of_encoding(error, file))?;
+    let text = decode_text(file)?;
     let lines = text.lines().zip(1..).filter_map(|(line, number)| Some((content(line)?, number)));
     let mut lines = lines.peekable();
     let is_json = lines.peek().is_some_and(|(line, _)| line.starts_with('{'));
@@ -88,10 +64,8 @@ pub fn parse(file: &[u8]) -> Result<(Vec<Entry>, Vec<String>), ImportError> {
     let mut warnings = Warnings::default();
     let mut read = |line, number| {
         let entry = if is_json { json(line) } else { assignment(line) }?;
-        if !is_json && let Some(Resemblance { format, reading }) = Resemblance::of(line) {
-            let advice =
-                format!("if that is not intended, use `rumormill kv import --format {format}`");
-            warnings.add(format_args!("line {number}"), &format!("{reading}; {advice}"));
+        if !is_json && let Some(doubt) = doubt(line) {
+            warnings.add(format_args!("line {number}"), doubt);
         }
         let first = numbers.insert(entry.key().to_owned(), number);
         first.map_or(Ok(entry), |first| Err(LineError::Duplicate(first)))
@@ -103,8 +77,7 @@ pub fn parse(file: &[u8]) -> Result<(Vec<Entry>, Vec<String>), ImportError> {
 
 /// A line without the spaces around it; `None` if it is blank or a comment.
 pub fn content(line: &str) -> Option<&str> {
-    // Concatenated files have byte-order marks between their lines.
-    let line = line.trim_start_matches('\u{feff}').trim();
+    let line = line.trim();
     (!line.is_empty() && !line.starts_with('#')).then_some(line)
 }
 
@@ -126,6 +99,27 @@ pub fn assignment(line: &str) -> Result<Entry, LineError> {
         return Err(LineError::Quoted);
     } else if key.contains(char::is_whitespace) {
         return Err(LineError::Space);
+    }
+    entry(key, value)
+}
+
+/// A warning if the author of an [`assignment`] may have meant it otherwise.
+pub fn doubt(line: &str) -> Option<&'static str> {
+    let (key, value) = line.split_once('=')?;
+    if key.contains([',', ';']) {
+        return Some(
+            "the key reaches to the first =; for CSV, use `rumormill kv import --format csv`",
+        );
+    }
+    (value.contains(" #") || value.contains("\t#")).then_some(
+        "the # and what follows belong to the value; for a .env file, use `rumormill kv import --format env`",
+    )
+}
+
+/// An entry from a format without escapes, in which nobody would see a byte-order mark before the key.
+pub fn entry(key: &str, value: &str) -> Result<Entry, LineError> {
+    if key.starts_with('\u{feff}') {
+        return Err(LineError::Mark);
     }
     Ok(Entry::new(key, value.to_owned())?)
 }
@@ -243,10 +237,8 @@ mod tests {
             (b"export A=1", "line 1: the key has a space"),
             (b"=1", "line 1: the key is empty"),
             (b"a=1\nb=\xe4", "line 2"),
-            (b"a\0=\0b\0", "line 1 has a NUL byte: the file seems to be in UTF-16"),
-            (b"\0a\0=\0\xe4", "line 1 has a NUL byte: the file seems to be in UTF-16"),
-            (&[0; 64], "line 1 is not text: the input seems to be binary"),
-            (b"app/binary\n\xff\xfe\0\napp/db\non\n", "line 2 is not text"),
+            (b"a\0=\0b\0", "line 1 is not valid text; save the file as UTF-8"),
+            (b"a=1\n\xef\xbb\xbfb=2", "line 2: the key begins with a byte-order mark"),
         ] {
             let error = parse(file).expect_err(reason).to_string();
             assert!(error.starts_with(reason), "{error}");

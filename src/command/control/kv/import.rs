@@ -8,7 +8,6 @@ mod etcd;
 mod format;
 mod json;
 mod plain;
-mod shell;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -47,7 +46,7 @@ const BATCH: u64 = 1 << 18;
 pub(super) struct Import {
     /// The file [default: standard input]
     file: Option<PathBuf>,
-    /// The format of the file [default: by its content and its name]
+    /// The format of the file [default: by its name or the shape of its JSON, otherwise plain]
     #[arg(long)]
     format: Option<Format>,
     #[command(flatten)]
@@ -122,15 +121,12 @@ fn read(
     stated: Option<Format>,
     capacity: u64,
 ) -> Result<(Vec<Entry>, Vec<String>)> {
-    let text = &mut Text::open(input, LARGEST.max(capacity.saturating_mul(4)))?;
-    let format = stated.or_else(|| Format::detect(file, text.peek()));
+    let text = &mut Text::new(input, LARGEST.max(capacity.saturating_mul(4)));
+    let format = if stated.is_some() { stated } else { Format::detect(file, text.peek()?)? };
     let mut entries = Entries::within(capacity);
     let read = match format {
         None | Some(Format::Jsonl | Format::Plain) => plain::read(text, stated, &mut entries),
-        Some(Format::Env) => {
-            let is_guessed = stated.or_else(|| file.and_then(Format::of_name)).is_none();
-            dotenv::read(text, is_guessed, &mut entries)
-        }
+        Some(Format::Env) => dotenv::read(text, &mut entries),
         Some(Format::Csv) => csv::read(text, &mut entries),
         Some(Format::Consul) => consul::read(text, stated.is_some(), &mut entries),
         Some(Format::Etcd) => etcd::read(text, stated.is_some(), &mut entries),

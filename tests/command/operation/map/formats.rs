@@ -101,7 +101,7 @@ fn the_name_or_the_flag_selects_the_format_and_other_input_gets_a_warning() {
 fn a_variable_of_the_importing_process_is_not_substituted() {
     let nodes = Nodes::of("kv-variables");
     let node = nodes.replica(&[]);
-    let mut command = nodes.command(&["kv", "import"]);
+    let mut command = nodes.command(&["kv", "import", "--format=env"]);
     command.env("SECRET", "hidden");
     let mut import = Running::of(command);
     import.write_stdin(b"export URL=\"db/${SECRET}\"\n");

@@ -17,15 +17,6 @@ struct Warning {
     others: usize,
 }
 
-/// A hint that a line parsed as `key=value` seems to be in a different format.
-#[derive(Clone, Copy, Debug)]
-pub struct Resemblance {
-    /// The name of the format for `--format`.
-    pub format: &'static str,
-    /// The warning, which says how the line is actually read.
-    pub reading: &'static str,
-}
-
 impl Warnings {
     /// Adds a warning about a part of the input.
     pub fn add(&mut self, subject: impl Display, text: &str) {
@@ -51,22 +42,5 @@ impl Warnings {
             (Some(first), others) => format!("{first} and {others} more: {text}"),
         };
         self.0.into_iter().map(line).collect()
-    }
-}
-
-impl Resemblance {
-    const CSV: Self =
-        Self { format: "csv", reading: "this looks like CSV, but the key reaches to the first =" };
-    const ENV: Self = Self {
-        format: "env",
-        reading: "this looks like a .env file, but the # and what follows belong to the value",
-    };
-
-    pub fn of(line: &str) -> Option<Self> {
-        let (key, value) = line.split_once('=')?;
-        if key.contains([',', ';']) {
-            return Some(Self::CSV);
-        }
-        (value.contains(" #") || value.contains("\t#")).then_some(Self::ENV)
     }
 }

@@ -4,7 +4,7 @@ use std::mem;
 
 use anyhow::{Context, Result, bail, ensure};
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
-use rumormill::agent::protocol::map::Entry;
+use rumormill::agent::protocol::map::{Entry, import};
 
 use super::entries::{Entries, Position};
 use super::text::{LONGEST, Line, Text};
@@ -29,16 +29,10 @@ struct Columns {
     named: Option<usize>,
 }
 
-pub(super) fn is_header(line: &str) -> bool {
-    let names: Vec<_> = line.split(DELIMITERS).map(|it| it.trim().trim_matches('"')).collect();
-    !line.contains('=') && Columns::of_header(&names).is_some()
-}
-
 pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
     let mut parser = None;
     let mut columns = None;
     while let Some(Line { text: line, number }) = text.line()? {
-        let line = line.trim_start_matches('\u{feff}');
         let position = Position::Line(number);
         if line.trim().is_empty() {
             continue;
@@ -51,10 +45,10 @@ pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
         if parser.is_none()
             && line.trim_end_matches(['\n', '\r']).trim_end_matches(DELIMITERS) == "sep="
         {
-            parser = Some(parser_for(line));
+            parser = Some(parser_for(&line));
             continue;
         }
-        let parser = parser.get_or_insert_with(|| parser_for(line));
+        let parser = parser.get_or_insert_with(|| parser_for(&line));
         let row = row(parser, line, text).context(position)?;
         if row.iter().all(|field| field.trim().is_empty()) {
             continue;
@@ -73,7 +67,7 @@ pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
                 continue;
             }
         };
-        let entry = columns.entry(row, position, into);
+        let entry = columns.entry(&row, position, into);
         into.add(position, entry)?;
     }
     Ok(())
@@ -87,9 +81,8 @@ fn parser_for(first: &str) -> Reader {
     ReaderBuilder::new().delimiter(delimiter as u8).build()
 }
 
-/// Parses the row that begins with the line `first`, reading further lines while a quote is open.
-fn row(parser: &mut Reader, first: &str, text: &mut Text<'_>) -> Result<Vec<String>> {
-    let mut source = first.to_owned();
+/// Parses the row that begins with the line `source`, reading further lines while a quote is open.
+fn row(parser: &mut Reader, mut source: String, text: &mut Text<'_>) -> Result<Vec<String>> {
     let mut fields = Vec::new();
     // `start` is the offset of the current field in `source`, and `at` is the parser's position.
     let mut field = Vec::new();
@@ -130,15 +123,15 @@ fn check_quotes(source: &str, field: &str) -> Result<()> {
 }
 
 impl Columns {
-    fn of_header(row: &[impl AsRef<str>]) -> Option<Self> {
-        let names = row.iter().map(|name| name.as_ref().trim());
+    fn of_header(row: &[String]) -> Option<Self> {
+        let names = row.iter().map(|name| name.trim());
         let find = |wanted| names.clone().position(|name| name.eq_ignore_ascii_case(wanted));
         let (key, value) = (find("key").or_else(|| find("name"))?, find("value")?);
         let named = names.clone().rposition(|name| !name.is_empty()).map(|last| last + 1);
         Some(Self { key, value, named })
     }
 
-    fn entry(self, mut row: Vec<String>, position: Position, into: &mut Entries) -> Result<Entry> {
+    fn entry(self, row: &[String], position: Position, into: &mut Entries) -> Result<Entry> {
         let found = row.len();
         let expected = self.named.unwrap_or(2);
         if found <= self.key.max(self.value) || row.iter().skip(expected).any(|it| !it.is_empty()) {
@@ -148,18 +141,18 @@ impl Columns {
                 counted(found, "field", "fields")
             );
         }
-        let is_header = Self::of_header(&row).is_some();
+        let is_header = Self::of_header(row).is_some();
         ensure!(
             !is_header || self.named.is_some(),
             "a header must be the first row; remove the rows above it"
         );
-        let (key, value) = (mem::take(&mut row[self.key]), mem::take(&mut row[self.value]));
+        let (key, value) = (&row[self.key], &row[self.value]);
         if is_header || key.starts_with('#') {
             into.warn(position, LIKE_HEADER);
         }
-        if [&key, &value].iter().any(|it| it.starts_with(' ') || it.ends_with(' ')) {
+        if [key, value].iter().any(|it| it.starts_with(' ') || it.ends_with(' ')) {
             into.warn(position, SPACES);
         }
-        Ok(Entry::new(key, value)?)
+        Ok(import::entry(key, value)?)
     }
 }

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use anyhow::{Result, bail};
 use clap::ValueEnum;
 use rumormill::agent::protocol::map::import::{assignment, content};
-
-use super::{csv, dotenv};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub(super) enum Format {
@@ -24,32 +23,29 @@ pub(super) enum Format {
 }
 
 impl Format {
-    /// Detects another program's format from the file's name and first bytes. Returns `None` if the
-    /// input should be read as `jsonl` or `plain`. Content that is valid as `plain` is read that
-    /// way, unless the file name indicates another format.
-    pub(super) fn detect(file: Option<&Path>, beginning: &str) -> Option<Self> {
-        let mut lines = beginning.split(['\n', '\r']).filter_map(content).peekable();
-        let first = lines.peek().copied().unwrap_or_default();
+    /// Chooses a format by the shape of the JSON at the `beginning` of the input, or by the file's name. Returns
+    /// `None` if the input should be read as `jsonl` or `plain`.
+    pub(super) fn detect(file: Option<&Path>, beginning: &str) -> Result<Option<Self>> {
+        let first = beginning.split(['\n', '\r']).find_map(content).unwrap_or_default();
         let after = |bracket| beginning.trim_start().strip_prefix(bracket).map(str::trim_start);
         if first.strip_prefix('{').is_some_and(|it| it.is_empty() || it.trim().starts_with('"')) {
-            let field = after('{')?.split('"').nth(1)?;
-            return ["header", "kvs", "count"].contains(&field).then_some(Self::Etcd);
+            let field = after('{').and_then(|it| it.split('"').nth(1));
+            return Ok(matches!(field, Some("header" | "kvs" | "count")).then_some(Self::Etcd));
         }
         if after('[').is_some_and(|it| it.starts_with(['{', ']'])) && assignment(first).is_err() {
-            return Some(Self::Consul);
+            return Ok(Some(Self::Consul));
         }
-        file.and_then(Self::of_name).or_else(|| match lines.find(|it| assignment(it).is_err())? {
-            line if dotenv::is_assignment(line) => Some(Self::Env),
-            line => csv::is_header(line).then_some(Self::Csv),
-        })
-    }
-
-    pub(super) fn of_name(file: &Path) -> Option<Self> {
-        let name = file.file_name()?.to_string_lossy().to_lowercase();
-        if name.ends_with(".csv") {
-            return Some(Self::Csv);
+        let name =
+            file.and_then(Path::file_name).unwrap_or_default().to_string_lossy().to_lowercase();
+        match name.rsplit_once('.').map(|(_, extension)| extension) {
+            Some("csv" | "tsv") => Ok(Some(Self::Csv)),
+            Some("properties") => bail!(
+                "Java's escapes and continued lines would be misread; if the file has none, add --format plain"
+            ),
+            extension => {
+                Ok((extension == Some("env") || name.starts_with(".env.")).then_some(Self::Env))
+            }
         }
-        (name.ends_with(".env") || name.starts_with(".env.")).then_some(Self::Env)
     }
 
     pub(super) fn description(self) -> &'static str {

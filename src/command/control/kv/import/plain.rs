@@ -2,14 +2,14 @@
 //! objects) and `plain` (`key=value`).
 
 use anyhow::{Result, anyhow};
-use rumormill::agent::protocol::map::import::{LineError, Resemblance, assignment, content, json};
+use rumormill::agent::protocol::map::import::{LineError, assignment, content, doubt, json};
 
 use super::entries::{Entries, Position};
 use super::format::Format;
 use super::text::Text;
 
 /// Reads one entry from each line. Without a `stated` format, the first entry decides it, and a
-/// line that looks like another format gets a warning.
+/// line that may be meant otherwise gets a warning.
 pub(super) fn read(text: &mut Text<'_>, stated: Option<Format>, into: &mut Entries) -> Result<()> {
     let mut is_json = stated.map(|format| format == Format::Jsonl);
     while let Some(line) = text.line()? {
@@ -20,11 +20,8 @@ pub(super) fn read(text: &mut Text<'_>, stated: Option<Format>, into: &mut Entri
             continue;
         }
         into.add(position, assignment(line).map_err(advise))?;
-        if let (None, Some(Resemblance { format, reading })) = (stated, Resemblance::of(line)) {
-            into.warn(
-                position,
-                &format!("{reading}; choose with --format {format} or --format plain"),
-            );
+        if let (None, Some(doubt)) = (stated, doubt(line)) {
+            into.warn(position, doubt);
         }
     }
     Ok(())
@@ -32,7 +29,7 @@ pub(super) fn read(text: &mut Text<'_>, stated: Option<Format>, into: &mut Entri
 
 fn advise(error: LineError) -> anyhow::Error {
     match error {
-        LineError::Invalid(error) => error.into(),
+        LineError::Invalid(_) | LineError::Mark => error.into(),
         error => anyhow!("{error}; for a .env file or CSV, add --format env or --format csv"),
     }
 }

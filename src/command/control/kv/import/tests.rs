@@ -91,16 +91,7 @@ proptest! {
         };
         let lines: Vec<_> = map.iter().map(|(key, value)| format!("{export}{key}={}{comment}", quoted(value))).collect();
         let file = saved(&lines.join("\n").replace('\n', &ending), encoding);
-        prop_assert_eq!(named("-", file).expect("entries").0, entries(map));
-    }
-
-    #[test]
-    fn escaped_single_quotes_are_read_as_python_dotenv_does(
-        map in btree_map(KEY, "[a\\\\ \n]{0,4}'[a'][a=#$'\"\\\\ \n]{0,9}", 0..5),
-    ) {
-        let escaped = |it: &str| it.replace('\\', r"\\").replace('\'', r"\'");
-        let lines: Vec<_> = map.iter().map(|(key, value)| format!("{key}='{}'", escaped(value))).collect();
-        prop_assert_eq!(named("-", lines.join("\n")).expect("entries"), (entries(map), vec![]));
+        prop_assert_eq!(named(".env", file).expect("entries").0, entries(map));
     }
 
     #[test]
@@ -127,31 +118,22 @@ fn a_file_is_read_as_its_author_means_it_or_with_a_warning() {
         ("a/.env.local", "a= # none", "", None),
         ("A.ENV", "a = \"b\\n\\$c\"", "b\n$c", None),
         (".env", "a='$b `c`'", "$b `c`", None),
-        (".env", r"a='It\'s open'", "It's open", None),
         (".env", r"a='\\host\dir\'", r"\\host\dir\", None),
         (".env", r"a='C:\' # the admins'", r"C:\", None),
         (".env", "a=$(b)", "$(b)", Some("line 1: the value refers to")),
-        (".env", "a=`b`", "`b`", Some("line 1: the value refers to")),
-        ("-", "export a=b #42", "b", Some("line 1: this looks like a .env file, so the #")),
-        ("-", "a='b' # c", "b", None),
-        (".env", "export a=1 b=2", "1 b=2", Some("line 1: the value reaches to the end")),
-        (".env", "export a=2;", "2;", Some("line 1: the value reaches to the end")),
-        (".env", "a=1; export a", "1; export a", Some("line 1: the value reaches to the end")),
-        (".env", "a=1 B=2", "1 B=2", Some("line 1: the value reaches to the end")),
-        (".env", "a=1;", "1;", Some("line 1: the value reaches to the end")),
+        (".env", "a='b' # c", "b", None),
         (".env", "export a=1 # b; c", "1", None),
         (".env", "export a='1 B=2;'", "1 B=2;", None),
         (".env", "a=how to export -Db=c", "how to export -Db=c", None),
         (".env", "a=Server=b;UID=c;", "Server=b;UID=c;", None),
         (".env", "a=text/html; charset=utf-8", "text/html; charset=utf-8", None),
-        (".env", r#"a="C:\tools\new""#, "C:\tools\new", Some(r"line 1: \n, \r and \t")),
-        (".env", r#"a="b\lib\new""#, "b\\lib\new", Some(r"line 1: \n, \r and \t")),
         (".env", r#"a="C:\\tools\\new""#, r"C:\tools\new", None),
         (".env", r#"a="Note:\n\tb""#, "Note:\n\tb", None),
-        ("-", "#TYPE System.Object\r\n\"Name\",\"Value\"\r\n\"a\",\"b\"\r\n", "b", None),
+        ("a.csv", "#TYPE System.Object\r\n\"Name\",\"Value\"\r\n\"a\",\"b\"\r\n", "b", None),
         ("a.csv", "#TYPE System.Object\nName;Value\na;b", "b", None),
         ("a.csv", r#"{"key":"a","text":"b"}"#, "b", None),
-        ("-", "Value;Key\n1,5;a\n;\n", "1,5", None),
+        ("a.csv", "Value;Key\n1,5;a\n;\n", "1,5", None),
+        ("a.TSV", "key\tvalue\na\tb,c", "b,c", None),
         ("a.csv", "key,value,,\na,5\" disk,,", "5\" disk", None),
         ("a.csv", "a,b;c", "b;c", Some("line 1: this row is imported, too")),
         ("a.csv", "id,key,value\n1,a,b", "b", Some("line 1: only the columns")),
@@ -188,13 +170,10 @@ fn a_warning_is_given_once_with_its_number() {
 }
 
 #[test]
-fn only_a_guessed_format_warns_of_a_dropped_comment() -> Result<()> {
-    let file = "A=\"x\"\nT=Issue #42 is open";
-    let (_, warnings) = named("-", file)?;
-    assert!(
-        matches!(&warnings[..], [it] if it.starts_with("line 2: ") && it.ends_with("--format env"))
-    );
-    assert_eq!(read(file.as_bytes(), None, Some(Format::Env), 1000)?.1, [""; 0]);
+fn a_stated_format_overrides_the_name_and_gets_no_warning() -> Result<()> {
+    let name = Path::new("app.properties");
+    let imported = read(&b"a=b # c"[..], Some(name), Some(Format::Plain), 1000)?;
+    assert_eq!(imported, (entries([("a", "b # c")]), vec![]));
     Ok(())
 }
 
@@ -204,14 +183,20 @@ fn what_would_be_misread_is_refused() {
     for (name, file, reason) in [
         ("-", "a,1", "line 1: expected key=value"),
         ("a.json", "{\n  \"a\": \"1\"\n}", "or lines of key=value"),
-        (".env", r"a='It\'s", "line 1: the quote is never closed"),
+        (".env", r"a='It\'s'", "line 1: unexpected text after"),
+        ("-", "a=1\nb=\"2\"", "line 2: it is unclear whether the quotes count"),
+        ("-", "export a=1", "--format env"),
+        ("-", "key,value\na,b=c", "--format csv"),
+        ("app.properties", r"a=https\://example.org", "Java's escapes"),
+        (".env", "a=1\n\u{feff}b=2", "line 2: the key begins with a byte-order mark"),
+        ("a.csv", "a,1\n\u{feff}b,2", "line 2: the key begins with a byte-order mark"),
         ("-", "a,1", "--format csv"),
         (".env", "a=1\nb='2\n'\nexport a=3", "line 4: line 1 has the same key"),
-        (".env", "a=1\nb=\"2\nc=3", "line 2: the quote is never closed"),
-        (".env", "a=\"1\nb=\"2\"", "line 1: unexpected text after the closing quote"),
-        (".env", "a=\"x\"#c", "a space before a comment"),
-        ("-", "a\0=\0b\0", "seems to be in UTF-16"),
-        ("-", "app/a\n\u{1}\0\0\0\n", "line 2 is not text: the input seems to be binary"),
+        (".env", "a=1\nb=\"2\nc=3", "line 2: quoted value has no closing delimiter"),
+        (".env", "a=\"1\nb=\"2\"", "line 1: unexpected text after"),
+        (".env", "a=\"x\"#c", "line 1: unexpected text after"),
+        ("-", "a\0=\0b\0", "line 1 is not valid text; save the file as UTF-8"),
+        ("-", "app/a\n\u{1}\0\0\0\n", "line 2 is not valid text"),
         (".env", "export a", "line 1: expected KEY=value"),
         (".env", "a,b=c", "line 1: expected KEY=value"),
         ("a.csv", "a,\"1\r\n\"\r\n\r\na,2", "line 4: line 1 has the same key"),
@@ -238,12 +223,12 @@ fn what_would_be_misread_is_refused() {
 fn the_longest_value_is_read_in_each_format() {
     let value = "\"".repeat(MAX_VALUE);
     let code = BASE64_STANDARD.encode(&value);
-    for file in [
-        format!("a=\"{}\"", "\\\"".repeat(MAX_VALUE)),
-        format!("key,value\na,\"{value}{value}\""),
-        format!(r#"[{{"key":"a","flags":0,"value":"{code}"}}]"#),
+    for (name, file) in [
+        (".env", format!("a=\"{}\"", "\\\"".repeat(MAX_VALUE))),
+        ("a.csv", format!("key,value\na,\"{value}{value}\"")),
+        ("-", format!(r#"[{{"key":"a","flags":0,"value":"{code}"}}]"#)),
     ] {
-        assert!(named("-", file).expect("an entry").0 == entries([("a", &value)]));
+        assert!(named(name, file).expect("an entry").0 == entries([("a", &value)]));
     }
 }
 
@@ -260,16 +245,18 @@ impl Read for Endless {
 #[test]
 fn an_endless_input_is_refused_early() {
     let long = |_| "a".repeat(4096);
-    for (beginning, rest, reason) in [
-        ("", (|_| "y\n".into()) as fn(_) -> _, "line 1: expected key=value"),
-        ("", |key| format!("{key}=1\n"), "would take 1134 of 1000 bytes"),
-        ("a=", long, "line 1 has more than 8.00 MiB"),
-        ("a='", |_| "a".repeat(999) + "\n", "is its quote closed?"),
-        ("key,value\na,\"", |_| "a".repeat(999) + "\n", "a quote is not closed within 8.00 MiB"),
-        ("[{\"key\":\"", long, "an entry has more than 8.00 MiB"),
+    let lines = |_| "a".repeat(999) + "\n";
+    for (name, beginning, rest, reason) in [
+        ("-", "", (|_| "y\n".into()) as fn(_) -> _, "line 1: expected key=value"),
+        ("-", "", |key| format!("{key}=1\n"), "would take 1134 of 1000 bytes"),
+        ("-", "a=", long, "line 1 has more than 8.00 MiB"),
+        (".env", "a='", lines, "it has more than 3.00 MiB; split it"),
+        ("a.csv", "key,value\na,\"", lines, "a quote is not closed within 8.00 MiB"),
+        ("-", "[{\"key\":\"", long, "an entry has more than 8.00 MiB"),
     ] {
         let mut input = beginning.as_bytes().chain(Endless(rest, 0)).take(9 << 20);
-        let error = format!("{:#}", read(&mut input, None, None, 1000).expect_err(reason));
+        let refused = read(&mut input, Some(Path::new(name)), None, 1000);
+        let error = format!("{:#}", refused.expect_err(reason));
         assert!(error.contains(reason) && input.limit() > 0, "{error}");
     }
 }
