@@ -27,6 +27,7 @@
 //! separates clusters that share a network by accident. With a key, a
 //! [session](crate::driver::session) encrypts and authenticates each frame.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use arrayvec::{ArrayString, ArrayVec};
@@ -133,7 +134,8 @@ pub enum Malformed {
 
 /// A message that can be sent over a network.
 ///
-/// For messages without lists and payloads, use [`wire_by_serde!`](crate::wire_by_serde!).
+/// Integers, `String`, and vectors of such messages implement it. For a type of your own, use
+/// [`wire_by_serde!`](crate::wire_by_serde!).
 #[diagnostic::on_unimplemented(
     note = "add `rumormill::wire_by_serde!(Message);` for the type of your messages"
 )]
@@ -148,8 +150,11 @@ pub trait Wire: Sized {
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed>;
 }
 
-/// Implements [`Wire`] using postcard. Every field must have a type of bounded size, such as an
-/// integer. For lists and payloads, use [`Writer::list`] and [`Writer::payload`] instead.
+/// Implements [`Wire`] using postcard. A list is limited only by the size of the message. To give it a
+/// limit of its own, or to decode a payload without a copy, use [`Writer::list`] and [`Writer::payload`] instead.
+///
+/// **Postcard does not describe its data, so it cannot carry the serde attributes `flatten`, `tag`, `untagged`
+/// and `skip_serializing_if`.** A node drops a message that it cannot encode or decode, and warns.
 #[macro_export]
 macro_rules! wire_by_serde {
     (<$P:ident> $Message:ty) => {
@@ -171,6 +176,24 @@ macro_rules! wire_by_serde {
     ($Message:ty) => {
         $crate::wire_by_serde!(@impl [] $Message);
     };
+}
+
+macro_rules! wire_for_each {
+    ($($Message:ty),*) => { $(wire_by_serde!($Message);)* };
+}
+
+wire_for_each!(u8, u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize, String);
+
+/// A length-prefixed list. Each item must take at least one byte.
+impl<T: Wire> Wire for Vec<T> {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        frame.list(self, |frame, item| item.encode(frame));
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        // The vector grows with the items that are really there, whatever length is announced.
+        (0..frame.length(usize::MAX)?).map(|_| T::decode(frame)).collect()
+    }
 }
 
 impl Wire for Never {
@@ -198,7 +221,7 @@ pub fn encode_header(header: &Header, out: &mut Vec<u8>) {
 
 /// Appends the first part of a header to `out`. It is the same in all frames of a process.
 pub fn encode_sender(label: &Label, from: Epoch, out: &mut Vec<u8>) {
-    let mut frame = Writer { out };
+    let mut frame = Writer::new(out);
     frame.out.extend_from_slice(&MAGIC);
     frame.byte(VERSION);
     frame.byte(label.as_str().len() as u8);
@@ -208,12 +231,22 @@ pub fn encode_sender(label: &Label, from: Epoch, out: &mut Vec<u8>) {
 
 /// Appends the rest of a header to `out`: the epoch of the addressee.
 pub fn encode_addressee(to: Epoch, out: &mut Vec<u8>) {
-    Writer { out }.number(to.0);
+    Writer::new(out).number(to.0);
 }
 
 /// Appends the message of a frame to `out`. It is the same for all addressees.
 pub fn encode_message<M: Wire>(message: &M, out: &mut Vec<u8>) {
-    message.encode(&mut Writer { out });
+    let mut frame = Writer::new(out);
+    message.encode(&mut frame);
+    debug_assert!(!frame.has_failed, "postcard cannot carry the message; see `wire_by_serde!`");
+}
+
+/// Encodes a message of the application. `None` if postcard has refused a value in it.
+pub(crate) fn try_encode<M: Wire>(message: &M) -> Option<Vec<u8>> {
+    let mut encoded = Vec::new();
+    let mut frame = Writer::new(&mut encoded);
+    message.encode(&mut frame);
+    (!frame.has_failed).then_some(encoded)
 }
 
 /// Reads a frame of the cluster `label`. Payloads share the buffer of `datagram`.
@@ -256,12 +289,14 @@ pub(crate) fn decode_header<'a>(
 /// Encodes the fields of a message.
 pub struct Writer<'a> {
     out: &'a mut Vec<u8>,
+    /// Whether postcard has refused a value, of which only the beginning was written.
+    has_failed: bool,
 }
 
 impl<'a> Writer<'a> {
     #[doc(hidden)]
     pub fn new(out: &'a mut Vec<u8>) -> Self {
-        Self { out }
+        Self { out, has_failed: false }
     }
 
     /// One byte, such as the tag of a kind.
@@ -282,8 +317,7 @@ impl<'a> Writer<'a> {
 
     /// A value of bounded length, as postcard writes it.
     pub fn value<T: Serialize + ?Sized>(&mut self, value: &T) {
-        let written = postcard::serialize_with_flavor(value, Appender(self.out));
-        debug_assert!(written.is_ok(), "appending never fails, and values have a known length");
+        self.has_failed |= postcard::serialize_with_flavor(value, Appender(self.out)).is_err();
     }
 
     /// A length-prefixed list.
@@ -477,6 +511,11 @@ mod tests {
 
     use super::*;
 
+    fn read_back<M: Wire>(message: &M) -> Result<M, Malformed> {
+        let bytes = try_encode(message).expect("postcard carries it").into();
+        M::decode(&mut Reader::new(&bytes))
+    }
+
     proptest! {
         #[test]
         fn numbers_are_those_of_postcard(more in prop::collection::vec(0x80..=0xff_u8, 0..11), last: u8) {
@@ -487,6 +526,18 @@ mod tests {
             let number = number.unwrap_or(u64::MAX);
             Writer::new(&mut written).number(number);
             prop_assert_eq!(written, postcard::to_allocvec(&number)?);
+        }
+
+        #[test]
+        fn integers_strings_and_vectors_are_read_back(numbers: Vec<Vec<i64>>, texts: Vec<String>) {
+            prop_assert_eq!(read_back(&numbers), Ok(numbers));
+            prop_assert_eq!(read_back(&texts), Ok(texts));
+        }
+
+        #[test]
+        fn a_vector_has_no_more_items_than_bytes(bytes: Vec<u8>) {
+            let read = Vec::<u32>::decode(&mut Reader::new(&bytes.clone().into()));
+            prop_assert!(read.unwrap_or_default().len() <= bytes.len());
         }
     }
 }

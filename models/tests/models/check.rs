@@ -11,6 +11,7 @@ mod crashes;
 mod delta;
 mod durations;
 mod election;
+mod encodings;
 mod host;
 mod mesh;
 mod orders;

@@ -102,6 +102,9 @@ impl ProtocolError {
     }
 }
 
+const POSTCARD_LIMITS: &str = "avoid the serde attributes that postcard cannot carry: `flatten`, `tag`, \
+    `untagged` and `skip_serializing_if`";
+
 /// What a [warning](crate::cluster::Warning::Protocol) says about a hosted protocol.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -133,8 +136,13 @@ pub enum Problem {
     )]
     Throttled,
     /// A message from this member was dropped because it could not be decoded.
-    #[error("cannot decode a message of {0}: {1}; change the version whenever the messages change")]
+    #[error(
+        "cannot decode a message of {0}: {1}; change the version whenever the messages change, and {POSTCARD_LIMITS}"
+    )]
     Undecodable(Member, Malformed),
+    /// An outgoing message was dropped because [postcard cannot carry it](crate::wire_by_serde!).
+    #[error("cannot encode a message, which was dropped; {POSTCARD_LIMITS}")]
+    Unencodable,
     /// The given member hosts a different version of the protocol. The second field is that
     /// version.
     #[error("has version {1} at {0}, which is therefore no neighbour; upgrade the older one")]

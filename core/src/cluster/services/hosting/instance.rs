@@ -22,7 +22,7 @@ use crate::cluster::config::TICK;
 use crate::driver::{Host, Input, Recordable, Work};
 use crate::trace::{Budget, Section};
 use crate::util::budget::MemoryBudget;
-use crate::wire::{Malformed, Reader, Wire, encode_message};
+use crate::wire::{Malformed, Reader, Wire, try_encode};
 use crate::{CallId, Change, Event, Neighborhood, Protocol, SocketPeer};
 
 /// The cause of a step.
@@ -36,8 +36,8 @@ pub(super) enum Cause<'a> {
     Change(Change<SocketPeer>),
 }
 
-/// Takes an encoded message and its destinations.
-type Sink<'a> = &'a mut dyn FnMut(&[SocketPeer], Vec<u8>);
+/// Takes the destinations of a message, and its encoding if it has one.
+type Sink<'a> = &'a mut dyn FnMut(&[SocketPeer], Option<Vec<u8>>);
 
 /// The notices that are not released yet.
 pub(super) struct Held {
@@ -162,9 +162,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
         }
         for (to, message) in self.host.step_beside(now, &mut self.machine, view, input) {
             report(&self.observer, Observation::Sent(&to, &message));
-            let mut encoded = Vec::new();
-            encode_message(&message, &mut encoded);
-            send(&to, encoded);
+            send(&to, try_encode(&message));
         }
         self.hold_notices();
         report(&self.observer, Observation::End(&self.machine));

@@ -62,13 +62,18 @@ impl Mailbox {
     }
 
     /// Charges an outgoing message to the quota, and returns it. Returns `None` if the message is
-    /// dropped, because it is too long or the quota is exhausted.
+    /// dropped, because it has no encoding, it is too long, or the quota is exhausted.
     pub(super) fn admit(
         &mut self,
         cx: &mut Cx<'_>,
         to: &[SocketPeer],
-        message: Vec<u8>,
+        message: Option<Vec<u8>>,
     ) -> Option<Bytes> {
+        let Some(message) = message else {
+            self.traffic.undecodable += to.len() as u64;
+            self.warn(cx, Problem::Unencodable);
+            return None;
+        };
         match self.quota.admit(cx.now, message, to.len()) {
             None => self.note_excess(cx, to.len()),
             Some(message) if message.len() > MAX_HOSTED => {

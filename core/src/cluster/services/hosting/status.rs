@@ -78,7 +78,7 @@ pub struct Traffic {
     /// Messages that were not sent, because the destination is not a live member or cannot host
     /// protocols.
     pub unreachable: u64,
-    /// Messages that could not be decoded.
+    /// Messages that could not be encoded or decoded.
     pub undecodable: u64,
     /// Notices that were dropped because they were not read.
     pub dropped_notices: u64,
