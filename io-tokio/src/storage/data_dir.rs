@@ -79,6 +79,15 @@ pub enum StoreError {
         /// The version of its format.
         format: u32,
     },
+    /// A later release has written the file, in a later format of the database redb.
+    #[error("{} has format {format} of redb, which a later release has written; run that release", path.display())]
+    #[non_exhaustive]
+    LaterRedbFormat {
+        /// The file.
+        path: PathBuf,
+        /// The version of redb's format.
+        format: u8,
+    },
     /// The directory cannot be read or written.
     #[error("cannot use the data directory {}; check its permissions and the free space", path.display())]
     #[non_exhaustive]
@@ -105,6 +114,12 @@ pub enum StoreError {
 
 impl StoreError {
     fn of_redb(error: redb::Error, directory: &Path, file: &Path) -> Self {
+        if let redb::Error::Io(source) = &error
+            && let Some(&header::LaterFormat(format)) =
+                source.get_ref().and_then(|it| it.downcast_ref())
+        {
+            return Self::LaterRedbFormat { path: file.into(), format };
+        }
         match error {
             redb::Error::Io(source)
                 if !matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) =>

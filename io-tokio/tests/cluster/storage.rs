@@ -241,6 +241,28 @@ async fn a_damaged_file_is_refused_or_whole() -> Result {
     Ok(())
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_later_format_of_redb_is_not_taken_for_damage() -> Result {
+    let (network, root) = (MemoryNetwork::new(7), tempdir()?);
+    let builder = node(&network).data_dir(root.path());
+    builder.clone().join().await?.leave().await?;
+    let file = root.path().join("map.redb");
+    let mut bytes = fs::read(&file)?;
+    // Each of the two commit slots begins with the version.
+    bytes[64] = 4;
+    fs::write(&file, &bytes)?;
+    assert!(matches!(builder.check_data_dir(), Err(JoinError::Store(StoreError::Damaged { .. }))));
+    bytes[192] = 4;
+    fs::write(&file, &bytes)?;
+    for error in [builder.check_data_dir().err(), builder.start().await.err()] {
+        let is_later =
+            matches!(error, Some(JoinError::Store(StoreError::LaterRedbFormat { format: 4, .. })));
+        assert!(is_later, "{error:?}");
+    }
+    assert!(fs::read(&file)? == bytes);
+    Ok(())
+}
+
 /// Checks the bound that the manual states.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow; `.ci/full slow` runs it"]

@@ -205,7 +205,10 @@ fn builder() -> redb::Builder {
 fn select_newest_commit(file: &(impl StorageBackend + Clone)) -> Result<(), redb::Error> {
     if file.len()? == 0 {
         return Err(io::Error::new(ErrorKind::InvalidData, "it is empty").into());
-    } else if !header::hides_a_commit(&header::read(file)?) {
+    }
+    let found = header::read(file)?;
+    header::check_format(&found)?;
+    if !header::hides_a_commit(&found) {
         return Ok(());
     }
     // First let redb verify the primary slot, by opening the file. Damage to that slot's

@@ -11,6 +11,14 @@ use redb::StorageBackend;
 /// The length of the header, in version 3 of redb's format.
 pub(super) const LENGTH: usize = 320;
 
+/// The latest version of the format that our redb reads.
+const VERSION: u8 = 3;
+
+const MAGIC: &[u8] = b"redb";
+
+/// The byte offset of each slot's version.
+const VERSIONS: [usize; 2] = [64, 192];
+
 const FLAGS: usize = 9;
 const PRIMARY: u8 = 1;
 const TWO_PHASE: u8 = 4;
@@ -23,6 +31,21 @@ pub(super) fn read(file: &impl StorageBackend) -> io::Result<Vec<u8>> {
     let mut header = vec![0; file.len()?.min(LENGTH as u64) as usize];
     file.read(0, &mut header)?;
     Ok(header)
+}
+
+/// The file is in this version of redb's format, which our redb would report as damage.
+#[derive(Debug, thiserror::Error)]
+#[error("it has format {0} of redb")]
+pub(super) struct LaterFormat(pub(super) u8);
+
+/// Refuses a later format. Both slots must name it, since damage can change one of them.
+pub(super) fn check_format(header: &[u8]) -> io::Result<()> {
+    match VERSIONS.map(|at| header.get(at).copied()) {
+        [Some(one), Some(other)] if header.starts_with(MAGIC) && one == other && one > VERSION => {
+            Err(io::Error::other(LaterFormat(one)))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Whether the secondary slot is newer than the primary one. The cause is either a flipped primary

@@ -122,16 +122,19 @@ impl Content {
     }
 
     fn keep(self) -> io::Result<()> {
-        match self {
-            Self::Temporary { file, target } => match file.persist(&target) {
-                // Renaming fails if the target is bind-mounted, as is common in containers.
-                // Overwrite its contents instead.
-                Err(PersistError { file, error }) if error.kind() == ErrorKind::ResourceBusy => {
-                    fs::copy(file.path(), target).map(drop)
-                }
-                kept => Ok(kept.map(drop)?),
-            },
-            Self::Device(_) => Ok(()),
+        let Self::Temporary { file, target } = self else { return Ok(()) };
+        // NFS may report a full disk only now, and a crash after the rename must not leave an empty file.
+        file.as_file().sync_all()?;
+        match file.persist(&target) {
+            // Renaming fails if the target is bind-mounted, as is common in containers.
+            // Overwrite its contents instead.
+            Err(PersistError { file, error }) if error.kind() == ErrorKind::ResourceBusy => {
+                let mut target = File::create(target)?;
+                target.set_permissions(file.as_file().metadata()?.permissions())?;
+                io::copy(&mut file.reopen()?, &mut target)?;
+                target.sync_all()
+            }
+            kept => Ok(kept.map(drop)?),
         }
     }
 }
@@ -183,6 +186,20 @@ mod tests {
         write(&path, "second")?;
         assert_eq!(fs::read(&path)?, b"second");
         assert_eq!(fs::read_dir(folder.path().join("new"))?.count(), 1);
+        Ok(())
+    }
+
+    /// Linux accepts writes to `/dev/null`, and refuses to sync it.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_that_cannot_be_synced_replaces_no_other() -> Result<()> {
+        let folder = tempfile::tempdir()?;
+        let target = folder.path().join("trace");
+        write(&target, "first")?;
+        let path = NamedTempFile::new_in(&folder)?.into_temp_path();
+        let file = NamedTempFile::from_parts(File::create("/dev/null")?, path);
+        assert!(Content::Temporary { file, target: target.clone() }.keep().is_err());
+        assert_eq!(fs::read(&target)?, b"first");
         Ok(())
     }
 
