@@ -504,12 +504,19 @@ pub enum Warning {
     #[error("the supplied socket has failed: {0}; the node keeps trying it")]
     SocketFailed(String),
     /// The [complete seeds](super::Scheduler::CompleteSeeds) still lack this node's advertised address, although
-    /// the node has run for 30 s. At most once a minute.
+    /// the node has run for 45 s. At most once a minute.
     #[error(
         "the seeds lack this node's address {0}, so it forgets no member by them; make the seeds list the \
          advertised address of every process, or set scheduler to partial-seeds"
     )]
     MissingFromSeeds(SocketAddr),
+    /// The [complete seeds](super::Scheduler::CompleteSeeds) still lack this live member, 45 s after they first
+    /// omitted it. They may lack further members. At most once a minute.
+    #[error(
+        "the seeds lack the live member {0}, so this node forgets no member by them; make the seeds list the \
+         advertised address of every process, or set scheduler to partial-seeds"
+    )]
+    IncompleteSeeds(Member),
     /// The node has both storage and a [`scheduler`](super::Config::scheduler). Emitted at the start.
     #[error(
         "scheduler is meant for members that never return with their disks, but this node has a data directory; \

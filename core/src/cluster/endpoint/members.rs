@@ -72,6 +72,14 @@ impl Endpoint {
         pruning.map(|it| it.silent_seeds(self.lifecycle_view())).unwrap_or_default()
     }
 
+    /// The live members that the [complete seeds](crate::cluster::Scheduler::CompleteSeeds) have omitted for more than
+    /// 45 s. The node forgets no member by such seeds.
+    #[must_use]
+    pub fn members_missing_from_seeds(&self) -> Vec<Member> {
+        let pruning = self.services.turnover.pruning.as_ref();
+        pruning.map(|it| it.omitted(&self.view)).unwrap_or_default()
+    }
+
     /// Like [`absent_members`](Self::absent_members), but returns the unlisted members that have
     /// left. They do not count for confirmations, but a key rotation waits for them.
     #[must_use]
@@ -203,8 +211,8 @@ impl Endpoint {
     /// Answers [`Event::SeedsWanted`] with the addresses of all seeds. `began` is the time at which their
     /// lookup began. This does not [replace](Self::set_seeds) the seeds through which the node joins.
     ///
-    /// **If any lookup has failed or was empty, do not call this**, not even with earlier results. The node
-    /// then forgets nobody, and asks again. Report other successful lookups, too, so that the node can
+    /// **If any lookup has failed, was empty or may have been shortened, do not call this**, not even with earlier
+    /// results. The node then forgets nobody, and asks again. Report other successful lookups, too, so that the node can
     /// [warn](crate::cluster::Warning::MissingFromSeeds) before a member fails.
     pub fn report_seeds(&mut self, now: Duration, seeds: &[SocketAddr], began: Duration) {
         if self.is_closed() {

@@ -31,8 +31,9 @@ use crate::{Event, Peer, SocketPeer};
 /// The sequence numbers of the pings. They lie above those of the member list and of the roll call.
 pub(crate) const NUMBERS: Range<u16> = ANNOUNCEMENT - 255..ANNOUNCEMENT;
 
-/// How far the seeds may be out of date. CoreDNS caches its answers for this long in Kubernetes.
-const LAG: Duration = Duration::from_secs(30);
+/// How far the seeds may be out of date. In Kubernetes, CoreDNS caches its answers for 30 s, and the delay of the
+/// EndpointSlices comes on top.
+const LAG: Duration = Duration::from_secs(45);
 
 /// With 5 % loss, a member then misses a round once in 10,000 times.
 const RETRIES: u32 = 3;
@@ -116,6 +117,12 @@ impl Pruner {
         required.filter(|it| lifecycle.view.live_at(*it).is_none()).collect()
     }
 
+    /// The live members that the lists keep omitting.
+    pub(crate) fn omitted(&self, view: &NodeView) -> Vec<Member> {
+        let is_live = |id: &SocketPeer| *id == view.id() || view.is_live(*id);
+        self.protocol.machine.long_omitted().filter(is_live).map(|id| view.describe(id)).collect()
+    }
+
     /// Reports the protocol's notices. Returns the members that the caller must forget.
     pub(crate) fn take_unlisted(&mut self, cx: &mut Cx<'_>) -> Vec<Member> {
         let mut unlisted = Vec::new();
@@ -127,6 +134,12 @@ impl Pruner {
                 Notice::Unlisted => {
                     let warning = Warning::MissingFromSeeds(cx.view.id().address());
                     cx.events.warn_about(cx.now, WarningKey::Seeds, warning);
+                }
+                Notice::Omitted(ids) => {
+                    if let Some(id) = ids.first() {
+                        let warning = Warning::IncompleteSeeds(cx.view.describe(*id));
+                        cx.events.warn_about(cx.now, WarningKey::Seeds, warning);
+                    }
                 }
             }
         }

@@ -22,7 +22,7 @@ impl Generator {
         self.scenario.is_encrypted = self.one_in(2);
         self.scenario.latency = Duration::from_micros(self.one_of(&[100, 1000, 20_000]));
         if scheduler == Scheduler::CompleteSeeds {
-            let lag = Duration::from_secs(self.one_of(&[0, 5, 30]));
+            let lag = Duration::from_secs(self.one_of(&[0, 5, 45]));
             self.scenario.listing = Listing { lag, keeps_crashed: self.one_in(4) };
         }
         let kind = self.one_of(&[

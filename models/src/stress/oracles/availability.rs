@@ -128,7 +128,7 @@ impl AvailabilityOracle {
 /// The time without faults after which the cluster must be available.
 pub(crate) fn quiet(config: &Config) -> Duration {
     match config.scheduler {
-        Some(Scheduler::CompleteSeeds) => Duration::from_secs(90),
+        Some(Scheduler::CompleteSeeds) => Duration::from_secs(120),
         // The retention, and a minute.
         Some(_) => Duration::from_secs(180),
         None => config.probe_interval() * QUIET,

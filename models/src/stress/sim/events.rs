@@ -96,7 +96,8 @@ pub(super) fn handle(
                 | Warning::EqualEntropy(_)
                 | Warning::JobOverdue { .. }
                 | Warning::KeysOverdue
-                | Warning::MissingFromSeeds(_)),
+                | Warning::MissingFromSeeds(_)
+                | Warning::IncompleteSeeds(_)),
             ) => {
                 let name = &cluster.processes[pid].name;
                 return Err((

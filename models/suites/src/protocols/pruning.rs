@@ -35,6 +35,10 @@ const NEEDS_NEW_ANSWERS: &str = "answers from before a failure do not count for 
 const SPARES_YOUNG: &str = "a member that is younger than the list may be old is not forgotten";
 const NEEDS_ITSELF: &str = "a node that the list lacks forgets nobody";
 const WARNS: &str = "a node that the list lacks warns";
+const NEEDS_ALL_LIVE: &str = "a list that lacks an old live member forgets nobody";
+const NAMES_OMITTED: &str = "a node warns of a live member that the list keeps omitting";
+const NEEDS_STEADY_LIST: &str = "a list that is complete only for a moment forgets nobody";
+const TRUSTS_AGAIN: &str = "a list that has become complete is trusted again";
 const SPARES_LIVE: &str = "a member that has recovered is not forgotten";
 const NEEDS_NEW_LIST: &str = "a list from before a pause forgets nobody";
 const RESTS: &str = "a node looks up the list only while a failed member remains";
@@ -61,6 +65,10 @@ pub(super) fn suites() -> Vec<Suite> {
     let young_about =
         "two new members are cut off before the list shows them; a lookup takes a period";
     let unlisted_about = "a member has crashed, and the list lacks the node that looks it up";
+    let omitted_about = "a member has crashed, and the list lacks a live member";
+    let flicker_about =
+        "the list lacks a live member, except for a moment; another member has crashed";
+    let relisted_about = "the list has lacked a live member, and is complete from then on";
     let return_about =
         "an unlisted member recovers at any time, and the node is paused at any time";
     vec![
@@ -121,6 +129,21 @@ pub(super) fn suites() -> Vec<Suite> {
                     ("hides_an_incomplete_list", WARNS),
                 ],
             ),
+        Suite::new("pruning-omitted-2", omitted_about, omitted::<Machine>)
+            .with_external_peers()
+            .with_bugs(
+                omitted::<Seeded>,
+                &[
+                    ("prunes_by_a_list_that_lacks_a_member", NEEDS_ALL_LIVE),
+                    ("hides_an_omitted_member", NAMES_OMITTED),
+                ],
+            ),
+        Suite::new("pruning-flicker-3", flicker_about, flicker::<Machine>)
+            .with_external_peers()
+            .with_bugs(flicker::<Seeded>, &[("trusts_the_next_complete_list", NEEDS_STEADY_LIST)]),
+        Suite::new("pruning-relisted-3", relisted_about, relisted::<Machine>)
+            .with_external_peers()
+            .with_bugs(relisted::<Seeded>, &[("distrusts_a_mended_list", TRUSTS_AGAIN)]),
         Suite::new("pruning-return-2", return_about, returning::<Machine>)
             .with_external_peers()
             .with_bugs(
@@ -141,9 +164,11 @@ fn crash<X: Protocol<ModelPeer>>() -> World<X> {
     Case { setting, properties: vec![forgets, spares(SPARES_LISTED, 3..4)] }
 }
 
-/// Member 3 is behind the partition, and still looks alive. Pod 5 has joined there.
+/// Member 3 is behind the partition, and still looks alive. Pod 5 has joined there. Member 2 is too new to be listed.
 fn partition<X: Protocol<ModelPeer>>() -> World<X> {
-    Case { setting: setting(3, 5, &[0, 1, 3, 5], 4..5), properties: vec![spares(NEEDS_MOST, 0..5)] }
+    let mut setting = setting(3, 5, &[0, 1, 3, 5], 4..5);
+    setting.first_requests.push((FIRST, Step::Join(ModelPeer(2))));
+    Case { setting, properties: vec![spares(NEEDS_MOST, 0..5)] }
 }
 
 fn half<X: Protocol<ModelPeer>>() -> World<X> {
@@ -168,8 +193,10 @@ fn recovery<X: Protocol<ModelPeer>>() -> World<X> {
     Case { setting, properties: vec![forgets] }
 }
 
+/// Member 4 is new, so that the list may lack it while it is live.
 fn late<X: Protocol<ModelPeer>>() -> World<X> {
     let mut setting = setting(3, 5, &[0, 1, 2], 3..4);
+    setting.first_requests.push((FIRST, Step::Join(ModelPeer(4))));
     setting.requests = vec![(FIRST, Step::Isolate(ModelPeer(4)))];
     Case { setting, properties: vec![spares(NEEDS_NEW_ANSWERS, 4..5)] }
 }
@@ -189,6 +216,28 @@ fn unlisted<X: Protocol<ModelPeer>>() -> World<X> {
         setting: setting(3, 4, &[1, 2], 3..4),
         properties: vec![spares(NEEDS_ITSELF, 0..4), warns],
     }
+}
+
+fn omitted<X: Protocol<ModelPeer>>() -> World<X> {
+    let warns = claim(NAMES_OMITTED, AlmostSurely, |it| it.has_warned);
+    Case {
+        setting: setting(2, 4, &[0, 1], 3..4),
+        properties: vec![spares(NEEDS_ALL_LIVE, 0..4), warns],
+    }
+}
+
+fn flicker<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut setting = setting(3, 4, &[0, 1], 3..4);
+    setting.first_requests.push((FIRST, Step::LookUp));
+    setting.requests = vec![(FIRST, Step::ListBriefly(ModelPeer(2)))];
+    Case { setting, properties: vec![spares(NEEDS_STEADY_LIST, 0..4)] }
+}
+
+fn relisted<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut setting = setting(3, 4, &[0, 1], 3..4);
+    setting.first_requests.extend([(FIRST, Step::LookUp), (FIRST, Step::List(ModelPeer(2)))]);
+    let forgets = claim(TRUSTS_AGAIN, AlmostSurely, |it| it.forgotten.contains(&ModelPeer(3)));
+    Case { setting, properties: vec![forgets] }
 }
 
 fn returning<X: Protocol<ModelPeer>>() -> World<X> {
@@ -267,7 +316,7 @@ impl<X: Protocol<ModelPeer>> Application<Host<X>> for Driver {
     ) -> Vec<Step> {
         match effect {
             Effect::Notify(Notice::LookUp) => vec![Step::LookUp],
-            Effect::Notify(Notice::Unlisted) => vec![Step::Warn],
+            Effect::Notify(Notice::Unlisted | Notice::Omitted(_)) => vec![Step::Warn],
             Effect::Notify(Notice::Forget(members)) => {
                 members.iter().copied().map(Step::Forget).collect()
             }
@@ -328,6 +377,11 @@ enum Step {
         old: ModelPeer,
         new: ModelPeer,
     },
+    /// The node has only just learned of this live member.
+    Join(ModelPeer),
+    List(ModelPeer),
+    /// The list has this member for less than a period.
+    ListBriefly(ModelPeer),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -344,6 +398,8 @@ enum Timer {
     Listed(ModelPeer),
     /// A slow lookup ends.
     Lookup,
+    /// The list drops this process again.
+    Unlisted(ModelPeer),
 }
 
 type Cx<'a, X> = Context<'a, ModelPeer, Host<X>>;
@@ -436,6 +492,7 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
                 self.step(context, |machine, context| machine.on_timer(context, recast(&Period)));
             }
             Timer::Listed(member) => _ = self.listed.insert(member),
+            Timer::Unlisted(member) => _ = self.listed.remove(&member),
             Timer::Lookup => {
                 let addresses = self.lookup.take().expect("the timer belongs to a lookup");
                 self.take_list(context, addresses, 1);
@@ -475,6 +532,12 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
             Step::Replace { old, new } => {
                 self.listed.remove(&old);
                 self.listed.insert(new);
+            }
+            Step::Join(member) => self.on_neighbor(context, Change::Up(member)),
+            Step::List(member) => _ = self.listed.insert(member),
+            Step::ListBriefly(member) => {
+                self.listed.insert(member);
+                context.set_timer(Ticks(1), Timer::Unlisted(member));
             }
         }
     }
