@@ -61,9 +61,11 @@ use std::time::Duration;
 
 use rumormill_core::SocketPeer;
 
+pub use self::resolver::SeedProblem;
 pub use crate::net::addresses::AddressError;
-pub use crate::net::advertise::AdvertiseError;
+pub use crate::net::advertise::{AdvertiseError, AdvertisedNameError};
 pub use crate::net::custom::DatagramSocket;
+pub use crate::net::found::SeedFault;
 pub use crate::net::memory::MemoryNetwork;
 pub use crate::net::seed::{InvalidSeed, Seed};
 pub use builder::ClusterBuilder;
@@ -403,6 +405,20 @@ impl Cluster {
         self.shared.lock().seeds.resolved.clone()
     }
 
+    /// The seeds whose latest lookup has failed, wholly or in part. While there is one, the node forgets no member by
+    /// its [complete seeds](Scheduler::CompleteSeeds).
+    #[must_use]
+    pub fn seed_problems(&self) -> Vec<SeedProblem> {
+        self.shared.lock().seeds.problems.clone()
+    }
+
+    /// The live members that the [complete seeds](Scheduler::CompleteSeeds) have omitted for more than 45 s. The node
+    /// forgets no member by such seeds.
+    #[must_use]
+    pub fn members_missing_from_seeds(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.members_missing_from_seeds()
+    }
+
     /// Replaces the seeds.
     ///
     /// # Errors
@@ -410,7 +426,8 @@ impl Cluster {
     pub fn set_seeds(&self, seeds: impl IntoIterator<Item = Seed>) -> Result<(), AddressError> {
         let seeds: Vec<_> = seeds.into_iter().collect();
         seeds.iter().try_for_each(|seed| seed.check(self.local_address()))?;
-        resolver::Resolver::new(seeds, self.shared.network.clone()).follow(&self.shared);
+        let port = self.shared.lock().seeds.default_port;
+        resolver::Resolver::new(seeds, port, self.shared.network.clone()).follow(&self.shared);
         Ok(())
     }
 

@@ -5,6 +5,7 @@ pub(crate) mod advertise;
 mod batch;
 pub(crate) mod bind;
 pub(crate) mod custom;
+pub(crate) mod found;
 pub(crate) mod memory;
 pub(crate) mod network;
 pub(crate) mod seed;

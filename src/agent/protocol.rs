@@ -46,6 +46,7 @@ pub mod queries;
 pub mod reachability;
 mod remedy;
 pub mod request;
+pub mod seeds;
 pub mod selection;
 pub mod status;
 pub mod text;

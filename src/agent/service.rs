@@ -35,6 +35,7 @@ use super::protocol::confirmation::{Confirmation, Proof};
 use super::protocol::freshness::Staleness;
 use super::protocol::placement::Placement;
 use super::protocol::reachability::Reachability;
+use super::protocol::seeds::SeedProblem;
 use super::protocol::status::{
     Member, Message, Obstacle, Protocol, Services, Status, Totals, explain, has_details, now,
 };
@@ -130,7 +131,13 @@ impl Service {
     }
 
     pub(super) async fn reachability(&self) -> Result<Reachability, ServiceError> {
-        Ok(Reachability::new(&self.cluster.reachability().await?, self.cluster.connections()))
+        let result = self.cluster.reachability().await?;
+        let mut report = Reachability::new(&result, self.cluster.connections());
+        let problems = SeedProblem::all_of(&self.cluster).into_iter().map(|it| it.reason);
+        // A node that has not joined must mend its seeds first.
+        let position = if self.cluster.readiness().is_ok() { report.conclusion.len() } else { 0 };
+        report.conclusion.splice(position..position, problems);
+        Ok(report)
     }
 
     pub(super) fn members(&self) -> Vec<Member> {
@@ -211,6 +218,7 @@ impl Service {
                 .map(|it| it.started.as_millis() as u64),
             members,
             silent_seeds: cluster.silent_seeds().iter().map(ToString::to_string).collect(),
+            seed_problems: SeedProblem::all_of(cluster),
             absent: absent.iter().map(|it| Member::new(it, None)).collect(),
             departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
             map: cluster.map().status(),

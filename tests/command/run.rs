@@ -441,7 +441,7 @@ fn settings_and_titles_are_read_as_windows_saves_them() {
     let refused = finish(&["run", "--share-list", titles.to_str().expect("a path of ASCII")]);
     let error = refused.error();
     assert!(
-        error.contains("titles.txt: line 2 is not in UTF-8") && error.contains("save it"),
+        error.contains("titles.txt: line 2 is not valid text; save the file as UTF-8"),
         "{error}"
     );
 }
@@ -454,7 +454,7 @@ fn a_value_that_is_wrong_is_named_with_its_range_or_form() {
         (&["--tag", "value=3"], "use --value"),
         (&["--tag", "a=1", "--tag", "a=2"], "the same key"),
         (&["--tag", "a=b\tc"], "a control character"),
-        (&["--join", "home"], "'home' for '--join <HOST:PORT>': add the port, such as home:7101"),
+        (&["--join", "home"], "add the port, such as home:7101, or give --bind a fixed port"),
         (&["--join", "127.0.0.1"], "add the port, such as 127.0.0.1:7101"),
         (&["--view", "many"], "'many' for '--view <NODES>': give a whole number from 1 to 250"),
         (&["--view", "-1"], "'-1' for '--view <NODES>': give a whole number from 1 to 250"),

@@ -117,8 +117,8 @@ fn an_error_in_a_file_of_settings_names_the_file_its_line_and_the_key() {
             "line 3: invalid type: integer `3`, expected a string, in `label`",
         ),
         (
-            "join = [\n  \"127.0.0.1:1\",\n  \"home\",\n]",
-            "line 3: add the port, such as home:7101, in `join`",
+            "join = [\n  \"127.0.0.1:1\",\n  \"home:0\",\n]",
+            "line 3: give a port from 1 to 65535, such as home:7101, in `join`",
         ),
         ("size = 0", "in `size`"),
         ("gossip_interval = -1", "in `gossip_interval`"),

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Nodes that find their seeds in the SRV records of dnsmasq.
+"""Nodes that find their seeds in SRV records, of dnsmasq and of a server like Consul.
 
     cargo build --features srv
     sudo tools/network/test_srv.py
@@ -7,9 +7,12 @@
 It needs `ip` and `dnsmasq`, and uses only the loopback of network namespaces of its own.
 """
 
+import json
 import subprocess
+import sys
 import unittest
 from contextlib import ExitStack
+from pathlib import Path
 
 from hosts import Host, until
 
@@ -36,6 +39,14 @@ class Records(unittest.TestCase):
         self.server = self.host.spawn("dns", "dnsmasq", *options, *records)
         until(lambda: self.host.log().count("started, version") > starts, "dnsmasq listens")
 
+    def serve_shortened(self, arguments: str) -> None:
+        """Replaces the DNS server by one whose answers over UDP have only two records."""
+        self.stop_server()
+        starts = self.host.log().count("shortening server listens")
+        script = str(Path(__file__).with_name("shortening_dns.py"))
+        self.server = self.host.spawn("dns", sys.executable, script, *arguments.split())
+        until(lambda: self.host.log().count("shortening server listens") > starts, "it listens")
+
     def stop_server(self) -> None:
         if self.server:
             self.server.kill()
@@ -56,6 +67,14 @@ class Records(unittest.TestCase):
 
     def await_log(self, text: str) -> None:
         until(lambda: text in self.host.log(), f"the log has {text!r}")
+
+    def await_problems(self, port: int, *causes: str) -> None:
+        def has_them() -> bool:
+            status = self.host.call("status", "--json", f"--node=127.0.0.1:{port}").stdout
+            problems = json.loads(status)["seed_problems"]
+            return tuple(problem["cause"] for problem in problems) == causes
+
+        until(has_them, f"the problems of {port} are {causes}")
 
     def tcp_connections(self) -> int:
         """The number of TCP connections that were accepted in the namespace."""
@@ -91,6 +110,31 @@ class Records(unittest.TestCase):
         self.start(7102, f"--join={SEED}")
         self.await_members(7102, 7101)
         self.assertGreater(self.tcp_connections(), 0)
+
+    def test_a_silently_shortened_answer_hides_no_seed(self) -> None:
+        self.serve_shortened("7098 7099 7101")
+        self.start(7101)
+        self.start(7102, f"--join={SEED}")
+        self.await_members(7102, 7101)
+
+    def test_a_part_of_the_records_serves_for_joining_and_forgets_nobody(self) -> None:
+        """The answers lack the crashed member, and otherwise have all members that run."""
+        self.serve_shortened("--udp-only 7101 7102")
+        flags = f"--join={SEED} --scheduler=complete-seeds --expected-size=1"
+        lost = self.host.start("--bind=127.0.0.1:7101 --name=n7101")
+        self.start(7102, flags)
+        self.await_members(7102, 7101)
+        self.await_problems(7102, "udp_only")
+        lost.kill()
+        self.await_log("the majority is lost")
+
+        self.serve_shortened("--failing=7103 7102 7103")
+        self.await_problems(7102, "lookup")
+        self.assertNotIn("forgot", self.host.log())
+
+        self.serve_shortened("7102")
+        self.await_log("forgot 127.0.0.1:7101")
+        self.await_problems(7102)
 
     def test_a_node_waits_for_a_server_that_is_down(self) -> None:
         self.start(7101)

@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 use rumormill_core::cluster::{NotReady, StartError};
 
-use super::{AddressError, AdvertiseError, InvalidSeed};
+use super::{AddressError, AdvertiseError, AdvertisedNameError, InvalidSeed};
 use crate::storage::data_dir::StoreError;
 use crate::{KeyFileError, SpawnError};
 
@@ -37,13 +37,16 @@ pub enum JoinError {
     InvalidAddress(String),
     /// The address to advertise is malformed.
     #[error(
-        "cannot advertise `{0}`; give an IP address with or without a port, an interface or a subnet, such as \
-         192.0.2.7:7101, eth0 or 192.0.2.0/24"
+        "cannot advertise `{0}`; give an IP address or a host name with or without a port, an interface or a subnet, \
+         such as 192.0.2.7:7101, eth0 or 192.0.2.0/24"
     )]
     InvalidAdvertise(String),
     /// The host has no address to advertise, or several.
     #[error(transparent)]
     Advertise(#[from] AdvertiseError),
+    /// The name to advertise is unknown, or has no usable address, or several.
+    #[error(transparent)]
+    AdvertisedName(#[from] AdvertisedNameError),
     /// The addresses of the host cannot be listed.
     #[error("cannot list the addresses of this host; advertise an IP address")]
     Interfaces(#[source] io::Error),

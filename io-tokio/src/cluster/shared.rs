@@ -100,6 +100,9 @@ pub(super) struct Seeds {
     pub(super) addresses: Vec<SocketAddr>,
     /// The addresses of each host name.
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
+    pub(super) problems: Vec<super::SeedProblem>,
+    /// The port of the seeds in a file that have none. `None` unless the node's own port is fixed.
+    pub(super) default_port: Option<u16>,
     /// The task that resolves the host names, if there are any. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
     /// Makes that task look the seeds up at once.

@@ -1,15 +1,18 @@
 //! Chooses the address that a node advertises.
 
+mod host_name;
+
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use rumormill_core::unstable::text::printable;
 
+pub use self::host_name::AdvertisedNameError;
 use super::network::{Interface, Network};
-use super::seed::Seed;
+use super::seed::{Seed, is_name};
 
-/// The user's rule for the advertised address. All variants but `Address` use the socket's port.
+/// The user's rule for the advertised address. All variants without a port use the socket's port.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Advertise {
     /// No rule: the bind address, or the host's address that leads to the seeds.
@@ -18,7 +21,10 @@ pub(crate) enum Advertise {
     Address(SocketAddr),
     Ip(IpAddr),
     Subnet(IpAddr, u32),
+    /// An interface, or a host name if the host has no such interface.
     Interface(String),
+    /// A host name and a port.
+    Name(String, u16),
 }
 
 /// Why a node has no address to advertise. Its message lists the candidates.
@@ -51,12 +57,13 @@ impl Advertise {
         host.iter().filter(|it| self.admits(bind.ip(), it) && !it.ip.is_loopback()).count() != 1
     }
 
-    /// Chooses among the host's addresses that match the rule. Three preferences narrow the choice,
+    /// Chooses among the host's addresses that match the rule. Four preferences narrow the choice,
     /// in this order:
     ///
     /// 1. addresses in `routes`, the local addresses from which the seeds are reached
     /// 2. non-loopback addresses
-    /// 3. IPv4 addresses
+    /// 3. addresses that are not link-local, such as the second address of a task on Fargate
+    /// 4. IPv4 addresses
     ///
     /// It is an error unless exactly one address remains.
     pub(crate) fn choose(
@@ -68,6 +75,7 @@ impl Advertise {
         let mut candidates = Vec::from_iter(host.iter().filter(|it| self.admits(bind.ip(), it)));
         prefer(&mut candidates, |it| routes.contains(&it.ip));
         prefer(&mut candidates, |it| !it.ip.is_loopback());
+        prefer(&mut candidates, |it| !matches!(it.ip, IpAddr::V4(ip) if ip.is_link_local()));
         prefer(&mut candidates, |it| it.ip.is_ipv4());
         // Do not fall back to loopback just because it is the only address: the network may not be
         // up yet.
@@ -108,9 +116,9 @@ pub(crate) fn routes(network: &Network, bind: SocketAddr, peers: &[SocketAddr]) 
 }
 
 /// Keeps only the preferred candidates, if there are any.
-fn prefer(candidates: &mut Vec<&Interface>, is_preferred: impl Fn(&Interface) -> bool) {
-    if candidates.iter().any(|it| is_preferred(it)) {
-        candidates.retain(|it| is_preferred(it));
+fn prefer<T>(candidates: &mut Vec<T>, is_preferred: impl Fn(&T) -> bool) {
+    if candidates.iter().any(&is_preferred) {
+        candidates.retain(is_preferred);
     }
 }
 
@@ -136,9 +144,12 @@ impl FromStr for Advertise {
             let ip = ip.parse().map_err(drop)?;
             let prefix = prefix.parse().map_err(drop)?;
             (common_prefix(ip, ip) >= Some(prefix)).then_some(Self::Subnet(ip, prefix)).ok_or(())
+        } else if let Some((host, port)) = text.split_once(':') {
+            let port = port.parse().map_err(drop)?;
+            (is_name(host) && port != 0).then(|| Self::Name(host.into(), port)).ok_or(())
         } else {
-            let is_name = text.starts_with(char::is_alphabetic) && !text.contains(':');
-            is_name.then(|| Self::Interface(text.into())).ok_or(())
+            let is_interface = text.starts_with(char::is_alphabetic);
+            (is_interface || is_name(text)).then(|| Self::Interface(text.into())).ok_or(())
         }
     }
 }
@@ -151,8 +162,7 @@ impl fmt::Display for AdvertiseError {
             Advertise::Interface(name) => format!("the interface {}", printable(name)),
             _ => "this host".into(),
         };
-        let listed = Vec::from_iter(candidates.iter().map(|it| format!("{} ({})", it.ip, it.name)));
-        let listed = if listed.is_empty() { "none".into() } else { listed.join(", ") };
+        let listed = list(candidates);
         match is_ambiguous {
             true => write!(
                 f,
@@ -169,6 +179,11 @@ impl fmt::Display for AdvertiseError {
 }
 
 impl std::error::Error for AdvertiseError {}
+
+fn list(host: &[Interface]) -> String {
+    let listed = Vec::from_iter(host.iter().map(|it| format!("{} ({})", it.ip, it.name)));
+    if listed.is_empty() { "none".into() } else { listed.join(", ") }
+}
 
 #[cfg(test)]
 mod tests {
@@ -221,6 +236,15 @@ mod tests {
     }
 
     #[test]
+    fn a_link_local_address_is_chosen_only_for_want_of_another_or_for_its_route() {
+        let task = [("eth0", "169.254.172.2"), ("eth1", "fd00::5"), ("eth1", "10.0.193.5")];
+        assert_eq!(choose("", "0.0.0.0", &task, &[]), "10.0.193.5");
+        assert_eq!(choose("", "::", &task[..2], &[]), "fd00::5");
+        assert_eq!(choose("", "0.0.0.0", &task[..1], &[]), "169.254.172.2");
+        assert_eq!(choose("", "0.0.0.0", &task, &["169.254.172.2"]), "169.254.172.2");
+    }
+
+    #[test]
     fn an_error_lists_the_candidates() {
         for routes in [&[][..], &["10.0.0.3", "192.168.1.3"]] {
             let error = choose("", "0.0.0.0", &HOST, routes);
@@ -246,7 +270,7 @@ mod tests {
 
     #[test]
     fn a_mistyped_address_is_no_interface() {
-        for text in ["", "10.0.0.300", "10.0.0.0/33", "::/129", "eth0/8", "host:7101", ":7101"] {
+        for text in ["", "10.0.0.300", "10.0.0.0/33", "::/129", "eth0/8", "host:0", ":7101"] {
             assert_eq!(text.parse::<Advertise>(), Err(()), "{text}");
         }
     }

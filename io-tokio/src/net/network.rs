@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 
 use super::batch::Batch;
 use super::custom::Custom;
+use super::found::Found;
 use super::memory::{MemoryNetwork, MemorySocket, Process};
 #[cfg(feature = "srv")]
 use super::srv;
@@ -81,15 +82,20 @@ impl Network {
         matches!(self, Self::System) && !UdpSocket::bind(address).is_err_and(is_foreign)
     }
 
-    /// Looks up a host name or SRV records. A host name uses a detached thread instead of `spawn_blocking`,
-    /// because its lookup cannot be cancelled and would delay the runtime's shutdown.
+    /// Looks up a seed that is a host name or SRV records.
+    pub(crate) async fn find(&self, name: String) -> Found {
+        #[cfg(feature = "srv")]
+        if let (Self::System, Some(query)) = (self, name.strip_prefix(srv::PREFIX)) {
+            return srv::lookup(query).await;
+        }
+        self.resolve(name).await.into()
+    }
+
+    /// Looks up a host name with a port. This uses a detached thread instead of `spawn_blocking`,
+    /// because the lookup cannot be cancelled and would delay the runtime's shutdown.
     pub(crate) async fn resolve(&self, name: String) -> io::Result<Vec<SocketAddr>> {
         if let Self::Memory(network) = self {
             return network.resolve(&name);
-        }
-        #[cfg(feature = "srv")]
-        if let Some(query) = name.strip_prefix(srv::PREFIX) {
-            return srv::lookup(srv::Query::parse(query).map_err(io::Error::other)?).await;
         }
         let (reply, found) = oneshot::channel();
         thread::Builder::new().spawn(move || reply.send(name.to_socket_addrs()))?;

@@ -23,9 +23,9 @@ pub enum Seed {
     /// `dnssrv+NAME`, or `dnssrv+NAME@IP:PORT` to ask a particular DNS server. Each target of the name's SRV
     /// records is a seed, and they are resolved again at least once a minute. Needs the feature `srv`.
     Srv(String),
-    /// A file with one address or host name in each line, written as `file:` and an absolute path. The node
-    /// notices a change within a second. If the file is missing, empty or malformed, the node warns, and keeps
-    /// the file's previous seeds.
+    /// A file with one address or host name in each line, written as `file:` and an absolute path. A `#` begins a
+    /// comment. The node notices a change within a second. If the file is missing, empty or malformed, the node warns,
+    /// and keeps the file's previous seeds. If a name in it does not resolve, the node warns, and joins through the rest.
     File(PathBuf),
 }
 
@@ -35,6 +35,18 @@ pub enum Seed {
 pub struct InvalidSeed(String);
 
 impl Seed {
+    /// Parses a seed of a node that listens on `port`. A host without a port takes that one. Pass `None` if the
+    /// node's port is not fixed.
+    ///
+    /// # Errors
+    /// If the text is not a seed.
+    pub fn parse_with_port(text: &str, port: Option<u16>) -> Result<Self, InvalidSeed> {
+        match (bare_host(text), port) {
+            (Some(host), Some(port)) => format!("{host}:{port}").parse(),
+            _ => text.parse(),
+        }
+    }
+
     /// Checks that a socket on `bind` can reach the seed, as far as that is known without DNS.
     ///
     /// # Errors
@@ -99,6 +111,22 @@ fn seed(text: &str) -> Result<Seed, String> {
     }
 }
 
+/// The text as it stands before a port, if it is only a host.
+fn bare_host(text: &str) -> Option<String> {
+    let unbracketed = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    match unbracketed.unwrap_or(text).parse::<IpAddr>() {
+        Ok(ip) => apparent_port(text).is_none().then(|| format!("[{ip}]")),
+        Err(_) => (is_name(text) && !text.starts_with('_')).then(|| text.into()),
+    }
+}
+
+/// Splits an IPv6 address without brackets whose last group may be meant as the port.
+fn apparent_port(text: &str) -> Option<(&str, &str)> {
+    text.rsplit_once(':').filter(|(ip, port)| {
+        ip.parse::<IpAddr>().is_ok() && port.parse::<u16>().is_ok_and(|it| it >= 1024)
+    })
+}
+
 /// Parses an IPv4 address in brackets, such as `[10.0.0.1]:7101`. This lets a configuration
 /// template use `[$IP]:7101` for both IPv4 and IPv6.
 fn bracketed_ipv4(text: &str) -> Option<SocketAddr> {
@@ -156,11 +184,7 @@ fn missing(text: &str) -> Option<String> {
     match text.parse() {
         Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),
         Ok(IpAddr::V6(_)) => {
-            // The last group may be meant as the port.
-            let split = text.rsplit_once(':').filter(|(ip, port)| {
-                ip.parse::<IpAddr>().is_ok() && port.parse::<u16>().is_ok_and(|it| it >= 1024)
-            });
-            let (ip, port) = split.unwrap_or((text, "7101"));
+            let (ip, port) = apparent_port(text).unwrap_or((text, "7101"));
             Some(format!("add brackets and the port, such as [{ip}]:{port}"))
         }
         Err(_) if text.contains('%') => {
@@ -202,6 +226,23 @@ mod tests {
     }
 
     #[test]
+    fn a_host_without_a_port_takes_the_fixed_one() {
+        for (text, whole) in [
+            ("home", "home:7"),
+            ("home:8", "home:8"),
+            ("10.0.0.1", "10.0.0.1:7"),
+            ("fd00::5", "[fd00::5]:7"),
+            ("[fd00::5:7102]", "[fd00::5:7102]:7"),
+        ] {
+            assert_eq!(Seed::parse_with_port(text, Some(7)), whole.parse());
+        }
+        for wrong in ["fd00::5:7102", "_gossip._udp.home", "7101", "10.0.0.300", ""] {
+            assert!(Seed::parse_with_port(wrong, Some(7)).is_err(), "{wrong}");
+        }
+        assert!(Seed::parse_with_port("home", None).is_err());
+    }
+
+    #[test]
     fn srv_records_need_their_feature() {
         let text = "dnssrv+_gossip._udp.home";
         match seed(text) {
@@ -213,7 +254,7 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn any_text_is_refused_or_reads_back(text in "(file:)?[a-f0-9.:%/\\[\\]ü-]{0,12}(:[0-9]{1,5})?") {
-            if let Ok(read) = seed(&text) {
+            for read in [None, Some(7)].into_iter().flat_map(|port| Seed::parse_with_port(&text, port)) {
                 assert_eq!(seed(&read.to_string()), Ok(read));
             }
         }

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::found::{Found, SeedFault};
 use super::network::Network;
 use super::seed::Seed;
 use crate::text::decode_text;
@@ -42,21 +42,29 @@ impl Snapshot {
     }
 }
 
-/// The addresses of all seeds in a file. One bad line or failed lookup fails the whole file, since the
-/// remaining seeds would pass for a complete list.
-pub(crate) async fn resolve(network: &Network, path: &Path) -> io::Result<Vec<SocketAddr>> {
-    let mut addresses = Vec::new();
-    for seed in parse(&read(network, path).await?)? {
-        match seed {
-            Seed::Address(address) => addresses.push(address),
-            name => {
-                let found = network.resolve(name.to_string()).await;
-                addresses
-                    .extend(found.map_err(|it| invalid(format!("cannot look up {name}: {it}")))?);
-            }
+/// The addresses of the seeds in a file. A seed without a port takes `port`.
+///
+/// A name that does not resolve leaves the other seeds usable. A bad line does not, since the file may then be
+/// anything, such as the error message of the script that writes it.
+pub(crate) async fn find(network: &Network, path: &Path, port: Option<u16>) -> Found {
+    match read(network, path).await.and_then(|text| parse(&text, port)) {
+        Ok(seeds) => {
+            let lookups = seeds.into_iter().map(|seed| find_seed(network.clone(), seed)).collect();
+            Found::gather(lookups).await
         }
+        Err(error) => Found::nothing(SeedFault::File, error),
     }
-    Ok(addresses)
+}
+
+async fn find_seed(network: Network, seed: Seed) -> Found {
+    if let Seed::Address(address) = seed {
+        return Found::complete(vec![address]);
+    }
+    let mut found = network.find(seed.to_string()).await;
+    if let Some(gap) = &mut found.gap {
+        gap.error = io::Error::other(format!("cannot look up {seed}: {}", gap.error));
+    }
+    found
 }
 
 async fn read(network: &Network, path: &Path) -> io::Result<String> {
@@ -72,11 +80,11 @@ async fn read(network: &Network, path: &Path) -> io::Result<String> {
     Ok(text.as_str().into())
 }
 
-/// Parses one seed in each line. Empty lines and lines that begin with `#` are skipped.
-fn parse(text: &str) -> io::Result<Vec<Seed>> {
-    let lines = (1..).zip(text.lines().map(str::trim));
-    let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-    let seed = |(number, line): (u32, &str)| match line.parse() {
+/// Parses one seed in each line. A `#` begins a comment, and empty lines are skipped.
+fn parse(text: &str, port: Option<u16>) -> io::Result<Vec<Seed>> {
+    let lines = text.lines().map(|line| line.split_once('#').map_or(line, |(seed, _)| seed).trim());
+    let lines = (1..).zip(lines).filter(|(_, line)| !line.is_empty());
+    let seed = |(number, line): (u32, &str)| match Seed::parse_with_port(line, port) {
         Ok(Seed::File(_)) => {
             Err(invalid(format!("line {number} names a file; give its seeds instead")))
         }
@@ -100,11 +108,13 @@ mod tests {
     proptest! {
         #[test]
         fn a_file_yields_all_its_seeds_or_names_its_first_bad_line(
-            lines in prop::collection::vec(" ?(|#.*|a:1|10\\.0\\.0\\.1:7|bad|file:/x)\r?", 0..6),
+            lines in prop::collection::vec(" ?(|a:1|10\\.0\\.0\\.1:7|bad|file:/x)", 0..6),
+            comment in "( ?#.*)?\r?",
         ) {
             let is_bad = |line: &String| ["bad", "file:/x"].contains(&line.trim());
             let seeds = Vec::from_iter(lines.iter().flat_map(|it| it.trim().parse::<Seed>()));
-            match (parse(&lines.join("\n")), lines.iter().position(is_bad)) {
+            let text = String::from_iter(lines.iter().map(|line| format!("{line}{comment}\n")));
+            match (parse(&text, None), lines.iter().position(is_bad)) {
                 (Ok(read), None) => prop_assert!(read == seeds && !read.is_empty()),
                 (Err(error), None) => prop_assert!(seeds.is_empty(), "{error}"),
                 (Err(error), Some(index)) => {

@@ -108,7 +108,7 @@ async fn one_good_seed_is_enough() -> Result {
 async fn a_started_node_follows_the_name_of_its_seed() -> Result {
     let network = MemoryNetwork::new(1);
     let early = node(&network).bind("127.0.0.1:1").seed("seed.test:1").start().await?;
-    for alone in [Err(NotReady::Joining), Ok(())] {
+    for alone in [Err(NotReady::NoSeedAddress), Ok(())] {
         sleep(secs(100)).await;
         assert_eq!(early.readiness(), alone);
         let [seed] = cluster(&network).await?;

@@ -30,6 +30,7 @@ mod queries;
 mod recovery;
 mod retention;
 mod scheduler;
+mod seeds;
 mod sending;
 mod services;
 mod sockets;

@@ -5,6 +5,9 @@ use std::ops::RangeBounds;
 use std::time::Duration;
 use std::{env, fs, iter, process};
 
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::seq::SliceRandom;
 use rumormill_tokio::cluster::Scheduler::{CompleteSeeds, PartialSeeds};
 use rumormill_tokio::cluster::{
     Cluster, Config, Event, Events, ForgetRule, MemberState, MemoryNetwork, Outcome, Recipients,
@@ -173,14 +176,14 @@ async fn crash_loop(pods: &mut Pods, count: usize, attempts: usize, pause: Durat
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_complete_seeds_the_majority_returns_within_ninety_seconds() -> Result {
-    for (size, lag, loss) in [(3, 0, 0.0), (3, 30, 0.05), (1, 30, 0.05)] {
+async fn with_complete_seeds_the_majority_returns_within_two_minutes() -> Result {
+    for (size, lag, loss) in [(3, 0, 0.0), (3, 45, 0.05), (1, 45, 0.05)] {
         for incident in Incident::ALL {
             let mut pods = Pods::new(recipe(CompleteSeeds, size), size).await?;
             pods.lag = secs(lag);
             pods.network.set_loss(loss);
             incident.strike(&mut pods).await?;
-            sleep(secs(90)).await;
+            sleep(secs(120)).await;
             pods.assert_available(&format!("{incident:?} of {size}, with a lag of {lag} s")).await;
         }
     }
@@ -305,15 +308,59 @@ async fn a_dual_stack_name_counts_each_pod_once() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_the_list_lacks_forgets_nobody_and_warns() -> Result {
+async fn a_list_that_lacks_a_live_member_forgets_nobody_until_it_has_been_complete_for_the_lag()
+-> Result {
     let pods = halved(|pods| pods.addresses()[1..].into()).await?;
-    for (index, pod) in pods.running.iter().enumerate() {
-        let events = drain(&mut pod.observe_members());
-        let warning = Event::Warning(Warning::MissingFromSeeds(pod.address()));
-        assert_eq!(events.contains(&warning), index == 0);
-        assert!(index > 0 || !events.iter().any(|it| matches!(it, Event::Forgot { .. })));
+    let omitted = &pods.running[0];
+    for pod in &pods.running {
+        let names_it = |event: &Event| match event {
+            Event::Warning(Warning::MissingFromSeeds(own)) => *own == omitted.address(),
+            Event::Warning(Warning::IncompleteSeeds(member)) => member.id() == omitted.id(),
+            _ => false,
+        };
+        assert!(drain(&mut pod.observe_members()).iter().any(names_it));
+        assert!(matches!(&pod.members_missing_from_seeds()[..], [it] if it.id() == omitted.id()));
     }
-    pods.assert_available("the others are most of the list").await;
+    pods.publish();
+    sleep(secs(44)).await;
+    assert!(pods.running.iter().all(|it| failed(it) == 3 && !confirms(it)));
+    assert!(pods.running.iter().all(|it| it.members_missing_from_seeds().is_empty()));
+    sleep(secs(30)).await;
+    pods.assert_available("the list is complete").await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_that_has_noticed_crashes_first_delays_nothing_and_causes_no_warning() -> Result {
+    let mut pods = Pods::new(recipe(CompleteSeeds, 3), 6).await?;
+    pods.kill(3..).await?;
+    // New seeds are looked up at once, while the crashed pods still count as live.
+    for pod in &pods.running {
+        pod.set_seeds([NAME.parse()?])?;
+    }
+    sleep(secs(30)).await;
+    pods.assert_available("the omitted members have failed").await;
+    let is_warning = |it: &Event| matches!(it, Event::Warning(Warning::IncompleteSeeds(_)));
+    assert!(!pods.running.iter().any(|it| drain(&mut it.observe_members()).iter().any(is_warning)));
+    Ok(())
+}
+
+/// Consul answers with a random part of its records.
+#[tokio::test(start_paused = true)]
+async fn shortened_lists_give_the_smaller_side_of_a_partition_no_majority() -> Result {
+    let pods = Pods::new(recipe(CompleteSeeds, 3), 7).await?;
+    let mut all = pods.addresses();
+    let mut random = Xoshiro256PlusPlus::seed_from_u64(1);
+    for second in 0..240 {
+        if second == 60 {
+            pods.network.partition(pods.addresses()[..3].to_vec(), pods.addresses()[3..].to_vec());
+        }
+        all.shuffle(&mut random);
+        pods.network.set_name(NAME, all[..3].to_vec());
+        sleep(secs(1)).await;
+        assert!(pods.running[0].members().iter().all(|it| it.state() != MemberState::Left));
+    }
+    assert!(!confirms(&pods.running[0]) && confirms(&pods.running[3]));
     Ok(())
 }
 
@@ -438,7 +485,7 @@ async fn a_file_supplies_the_seeds_and_a_bad_file_forgets_nobody() -> Result {
     sleep(secs(200)).await;
     pods.kill(3..).await?;
 
-    for text in [Some(""), Some("10.0.0.1:7101\n10.0.0.2\n"), None] {
+    for text in [Some(""), Some("10.0.0.1:7101\n10.0.0.2:\n"), None] {
         text.map_or_else(|| fs::remove_file(&path), |text| fs::write(&path, text))?;
         sleep(secs(40)).await;
         for pod in &pods.running {

@@ -6,6 +6,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use crate::agent::protocol::placement::{Placement, Serving};
+use crate::agent::protocol::seeds;
 use crate::agent::protocol::status::{
     Certificate, Certificates, Protocol, Services, State, Status,
 };
@@ -75,6 +76,12 @@ pub(super) fn of(service: &Service) -> String {
     text.gauge("rumormill_neighbors", "Neighbours in the overlay.", neighbors as u64);
     let absent = "Members that the node knew before its restart, and still waits for.";
     text.gauge("rumormill_absent_members", absent, status.absent.len() as u64);
+    let name = "rumormill_seed_problems";
+    text.head(name, "gauge", "Reasons why the node may not know all its seeds, by cause.");
+    for cause in seeds::CAUSES {
+        let problems = status.seed_problems.iter().filter(|it| it.cause == cause).count();
+        text.sample(name, &[("cause", cause)], problems);
+    }
     let unconfirmed = "Messages of this node that no other node has acknowledged yet.";
     text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
     let slow = status.members.iter().filter(|member| member.holds_back).count();

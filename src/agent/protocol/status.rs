@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::freshness::Staleness;
 use super::placement::Placement;
+use super::seeds::SeedProblem;
 use crate::cluster::hosting::{Exclusion, ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
 use crate::cluster::reachability::Incomplete;
@@ -84,6 +85,8 @@ pub struct Status {
     pub departed: Vec<Member>,
     /// The complete seeds that do not answer, and so keep a node without a majority from forgetting members.
     pub silent_seeds: Vec<String>,
+    /// What keeps the node from knowing all its seeds, or from trusting that they are complete.
+    pub seed_problems: Vec<SeedProblem>,
     pub map: MapStatus,
     /// The gauges of this node.
     pub gauges: BTreeMap<String, f64>,
@@ -150,6 +153,7 @@ impl Obstacle {
     pub fn of(problem: NotReady) -> Option<Self> {
         match problem {
             NotReady::Joining
+            | NotReady::NoSeedAddress
             | NotReady::Mismatch(..)
             | NotReady::PartialMismatch(..)
             | NotReady::SeedLeadsBack(_)
@@ -184,6 +188,7 @@ pub(in crate::agent) fn has_details(problem: &NotReady) -> bool {
         problem,
         NotReady::Mismatch(..)
             | NotReady::PartialMismatch(..)
+            | NotReady::NoSeedAddress
             | NotReady::SeedNotJoined
             | NotReady::SeedLeadsBack(_)
             | NotReady::SeedElsewhere(_)

@@ -97,7 +97,9 @@ impl Service {
     fn map_staleness(&self) -> Option<Stale> {
         let map = self.cluster.map();
         let cause = map.freshness().err()?;
-        let is_returning = cause == Stale::NotReady(NotReady::Joining) && map.status().outdated;
+        let is_joining =
+            matches!(cause, Stale::NotReady(NotReady::Joining | NotReady::NoSeedAddress));
+        let is_returning = is_joining && map.status().outdated;
         Some(if is_returning { Stale::MapOutdated } else { cause })
     }
 
@@ -132,6 +134,7 @@ fn is_cut_off(cause: Stale) -> bool {
         // to join again after all other members have left normally.
         Stale::NotReady(
             NotReady::Joining
+            | NotReady::NoSeedAddress
             | NotReady::SeedNotJoined
             | NotReady::SeedLeadsBack(_)
             | NotReady::SeedElsewhere(_)

@@ -63,9 +63,12 @@ impl Service {
 
     /// Waits for a node that is still joining, since it does not know the subscribers yet.
     async fn join(&self) -> Result<()> {
-        use NotReady::{Founding, Joining, Mismatch, SeedElsewhere, SeedLeadsBack, SeedNotJoined};
+        use NotReady::{
+            Founding, Joining, Mismatch, NoSeedAddress, SeedElsewhere, SeedLeadsBack, SeedNotJoined,
+        };
         if let Err(
-            Founding | Joining | Mismatch(..) | SeedNotJoined | SeedLeadsBack(_) | SeedElsewhere(_),
+            Founding | Joining | Mismatch(..) | NoSeedAddress | SeedNotJoined | SeedLeadsBack(_)
+            | SeedElsewhere(_),
         ) = self.cluster.readiness()
         {
             timeout(JOIN_TIMEOUT, self.cluster.ready_without_map())

@@ -11,6 +11,7 @@ use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::freshness::Staleness;
 use rumormill::agent::protocol::placement::Placement;
 use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::protocol::seeds::SeedProblem;
 use rumormill::agent::protocol::status::{
     Certificate, Certificates, Member, Obstacle, Protocol, Services, State, Totals, now,
 };
@@ -61,6 +62,8 @@ struct Shown {
     absent: Vec<Member>,
     #[serde(default)]
     silent_seeds: Vec<String>,
+    #[serde(default)]
+    seed_problems: Vec<SeedProblem>,
     totals: Totals,
     confirmations: ConfirmationCounts,
     connections: Option<Connections>,
@@ -128,6 +131,10 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
         {
             output.say(format_args!("warning: {reason}"));
         }
+        shown
+            .seed_problems
+            .iter()
+            .for_each(|it| output.say(format_args!("warning: {}", it.reason)));
         if shown.loses_probes {
             output.say("warning: this node loses many of its probes; check its host and network, or run `rumormill reachability`");
         }

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{Nodes, members};
+use super::{Nodes, http, members};
 use crate::process::{Finished, Running, command, folder};
 
 fn check_config(variables: &[(&str, &str)], flags: &[&str]) -> Finished {
@@ -41,7 +41,7 @@ fn the_arguments_of_the_deployment_are_valid() {
     let flags = Vec::from_iter(flags.map(expand));
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
     let key = "ab".repeat(32);
-    let secrets = [("RUMORMILL_HTTP_TOKEN", super::http::TOKEN), ("RUMORMILL_KEY", &key)];
+    let secrets = [("RUMORMILL_HTTP_TOKEN", http::TOKEN), ("RUMORMILL_KEY", &key)];
     let checked = check_config(&secrets, &flags);
     assert_eq!(checked.json()["scheduler"], "complete-seeds");
 }
@@ -91,4 +91,38 @@ fn a_node_names_what_is_wrong_with_its_file_of_seeds_and_joins_once_it_is_mended
     node.wait_for_stderr("line 2 is not a seed; add the port");
     replace(&format!("{at_seed}\n"));
     nodes.wait_for(&at, "the join", |status| members(status, "alive") == 2);
+}
+
+#[test]
+fn a_seed_without_an_address_is_reported_and_no_firewall_is_blamed() {
+    let nodes = Nodes::of("no-seed-address");
+    let seed = format!("file:{}", nodes.sockets.with_file_name("missing").display());
+    let (_node, at, site) = http::server(&nodes, &["--join", &seed]);
+    let status = nodes.wait_for(&at, "the problem", |it| it["seed_problems"] != json!([]));
+    assert_eq!(status["seed_problems"][0]["cause"], "file");
+    let (_, _, metrics) = http::get(&site, "/metrics");
+    assert!(metrics.contains("rumormill_seed_problems{cause=\"file\"} 1\n"), "{metrics}");
+    for subcommand in ["status", "reachability"] {
+        let out = nodes.ask(&[subcommand, "--node", &at], "").out;
+        assert!(out.contains(&format!("the seed {seed}: No such file")), "{out}");
+        assert!(
+            out.contains("no seed has an address") && !out.contains("check firewalls"),
+            "{out}"
+        );
+    }
+}
+
+#[test]
+fn a_node_whose_seeds_have_no_address_drops_no_publication() {
+    let nodes = Nodes::of("no-seed-publication");
+    let seed = format!("file:{}", nodes.sockets.with_file_name("missing").display());
+    let (_node, at) = nodes.node(&["--join", &seed]);
+    let refused = nodes.ask(&["publish", "news", "--node", &at], "hello");
+    assert!(refused.error().contains("does not reach its cluster"), "{refused:?}");
+}
+
+#[test]
+fn a_seed_without_a_port_takes_that_of_bind() {
+    let checked = check_config(&[("RUMORMILL_BIND", "127.0.0.1:7201")], &["--join=home"]);
+    assert_eq!(checked.json()["join"], json!(["home:7201"]));
 }

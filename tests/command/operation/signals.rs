@@ -219,7 +219,7 @@ fn settings_are_checked_without_a_start() {
         ("max_datagram = 1.5", "give a whole number from 233 to 65507"),
         ("bind = \"localhost:21001\"", "give an IP address and a port, such as 127.0.0.1:7101"),
         ("http_host = [\"http://foo/\"]", "`http://foo/` in --http-host is not a host name"),
-        ("advertise = \"no-such-interface\"", "must advertise"),
+        ("advertise = \"203.0.113.0/30\"", "must advertise"),
         ("log_level = \"loud\"", "--log-level is not a valid filter: loud"),
         ("http = \"127.0.0.1:80\"\nhttp_token_file = \"/none\"", "cannot read /none"),
         ("share = \"/none\"", "/none"),

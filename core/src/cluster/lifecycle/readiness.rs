@@ -127,6 +127,9 @@ pub enum NotReady {
         "the node has not copied the map yet; if that lasts, check its links to the other members"
     )]
     CopyingMap,
+    /// The node has nobody to ask: its seeds are names or files that have yielded no address of another node.
+    #[error("no seed has an address yet; check the names of the seeds, DNS, and any file of seeds")]
+    NoSeedAddress,
 }
 
 /// What the node has observed of the network.
@@ -277,6 +280,11 @@ impl LifecycleView<'_> {
             Ok(())
         } else if !view.config.client && machine.is_cofounding(view.neighborhood()) {
             Err(NotReady::Founding)
+        } else if machine.seeds.others().next().is_none()
+            && !machine.remembered.is_searching()
+            && machine.joining.best_stage().is_none()
+        {
+            Err(NotReady::NoSeedAddress)
         } else {
             Err(match machine.joining.best_stage() {
                 Some(Stage::Stranded | Stage::Waiting) => NotReady::SeedNotJoined,

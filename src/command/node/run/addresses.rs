@@ -23,7 +23,9 @@ pub(super) async fn check(settings: &Settings) -> Result<()> {
             warn_of_loopback(ip, settings);
         }
         Ok(ip) => warn_of_loopback(ip, settings),
-        Err(error @ JoinError::Advertise(_)) => return Err(name_flag(error)),
+        Err(error @ (JoinError::Advertise(_) | JoinError::AdvertisedName(_))) => {
+            return Err(name_flag(error));
+        }
         Err(_) => {}
     }
     Ok(())
@@ -60,7 +62,7 @@ pub(super) fn announce_founding(cluster: &Cluster) {
 /// Adds the relevant flags to an error of the start, since the library's errors name no flags.
 pub(super) fn name_flag(error: JoinError) -> Error {
     match error {
-        JoinError::Advertise(_) => anyhow!("{error} (--advertise)"),
+        JoinError::Advertise(_) | JoinError::AdvertisedName(_) => anyhow!("{error} (--advertise)"),
         JoinError::Start(StartError::OtherCluster(_)) => {
             anyhow!("{error} (--label, --adopt-data-from)")
         }

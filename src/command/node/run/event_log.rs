@@ -159,7 +159,10 @@ impl EventLog {
                 log_info(format_args!("left: {}; {remaining}", listed(events)));
                 // Warn only if being alone makes the node unready. A node without seeds is a valid
                 // cluster of one.
-                if is_alone(NotReady::Joining) || is_alone(NotReady::Isolated) {
+                if [NotReady::Joining, NotReady::NoSeedAddress, NotReady::Isolated]
+                    .into_iter()
+                    .any(is_alone)
+                {
                     log_warn("all neighbours have left; the node keeps trying to join again");
                 }
             }

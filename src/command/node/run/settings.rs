@@ -8,6 +8,7 @@ mod flags;
 mod handlers;
 mod readers;
 mod renamed;
+mod seed;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -297,6 +298,8 @@ impl Settings {
         let config = config(flags, &file, transport, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
+        let join =
+            Vec::from_iter(join.iter().filter_map(|seed| errors.note(seed.on(bind).map(Some))));
         let advertise = flags.advertise.clone().or(file.advertise);
         let seeds = join.iter().map(|seed| seed.check(bind).map_err(Into::into));
         // `choices` reports a missing key, with the flags of the command.

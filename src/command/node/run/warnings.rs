@@ -47,7 +47,9 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::SubscriptionFull { is_at_total: true, .. } => {
             format!("{warning} (--subscription-capacity)")
         }
-        Warning::MissingFromSeeds(_) => format!("{warning} (--join, --advertise, --scheduler)"),
+        Warning::MissingFromSeeds(_) | Warning::IncompleteSeeds(_) => {
+            format!("{warning} (--join, --advertise, --scheduler)")
+        }
         Warning::MapFull => format!("{warning} (--map-capacity)"),
         Warning::AbsentMember(_) => format!("{warning} (`rumormill members forget`)"),
         Warning::NoSizeEstimate => format!("{warning} (--probe-interval)"),

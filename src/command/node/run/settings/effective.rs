@@ -18,6 +18,8 @@ pub(in crate::command::node::run) fn print(
 ) -> Result<()> {
     let mut all: Map<String, Value> = serde_json::from_value(defaults(settings))?;
     all.extend(arguments.given()?);
+    // A seed may be given without its port.
+    all.insert("join".into(), json!(settings.join));
     let handlers = all.get_mut("handler").and_then(Value::as_array_mut).into_iter().flatten();
     handlers.filter_map(Value::as_object_mut).for_each(redact);
     let output = Output { json: arguments.json };
@@ -36,7 +38,6 @@ fn defaults(settings: &Settings) -> Value {
         "gossip_interval": in_seconds(config.gossip_interval),
         "in_memory": settings.in_memory,
         "insecure": settings.insecure,
-        "join": [],
         "label": config.label,
         "lag_allowance": config.lag_allowance,
         "linger": in_seconds(config.linger),

@@ -18,6 +18,7 @@ use serde_json::{Map, Value};
 
 use super::handlers;
 use super::readers::{self, seconds};
+use super::seed::WrittenSeed;
 use crate::command::support::certificates::HEADING as TLS;
 use crate::command::support::logs;
 use crate::command::support::parse::{list, transports, variants};
@@ -44,20 +45,20 @@ pub(super) struct Flags {
     pub(super) bind: Option<SocketAddr>,
     /// The address by which other nodes reach this one
     ///
-    /// An IP address with or without a port, an interface, or a subnet.
+    /// An IP address or a host name with or without a port, an interface, or a subnet. A host name is resolved at the start.
     ///
     /// The default is the address of --bind. If that is a wildcard, the node chooses the address with a route to the seeds, or the host's only address.
     #[arg(long, value_name = "ADDRESS", help_heading = CLUSTER)]
     pub(super) advertise: Option<String>,
     /// A seed: a node through which to join; may be repeated
     ///
-    /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). --peer is an earlier name of this flag.
+    /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). A seed without a port takes the port of --bind. --peer is an earlier name of this flag.
     ///
     /// file:/PATH names a file with one seed in each line. The node notices when that file changes.
     #[arg(long, alias = "peer", value_name = "HOST:PORT")]
     #[arg(help_heading = CLUSTER)]
     #[serde(default, deserialize_with = "list")]
-    pub(super) join: Vec<Seed>,
+    pub(super) join: Vec<WrittenSeed>,
     /// The name of the cluster [default: rumormill]
     ///
     /// At most 32 bytes. Messages of other clusters are ignored.

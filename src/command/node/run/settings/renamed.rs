@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use rumormill::cluster::{Config, Seed};
+use rumormill::cluster::Config;
 use serde::Deserialize;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer, Error};
 
+use super::seed::WrittenSeed;
 use super::{Flags, MAX_STALL_INTERVALS, readers};
 use crate::command::support::parse::list;
 
@@ -55,7 +56,7 @@ struct Earlier {
     margin: Option<f64>,
     #[arg(skip)]
     #[serde(deserialize_with = "list")]
-    peers: Vec<Seed>,
+    peers: Vec<WrittenSeed>,
     #[arg(skip)]
     #[serde(deserialize_with = "list")]
     tags: Vec<String>,
