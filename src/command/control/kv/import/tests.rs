@@ -193,7 +193,7 @@ fn what_would_be_misread_is_refused() {
         ("-", "a,1", "--format csv"),
         (".env", "a=1\nb='2\n'\nexport a=3", "line 4: line 1 has the same key"),
         (".env", "a=1\nb=\"2\nc=3", "line 2: quoted value has no closing delimiter"),
-        (".env", "a=\"1\nb=\"2\"", "line 1: unexpected text after"),
+        (".env", "a=\"1\nb=\"2\"", "line 2: unexpected text after"),
         (".env", "a=\"x\"#c", "line 1: unexpected text after"),
         ("-", "a\0=\0b\0", "line 1 is not valid text; save the file as UTF-8"),
         ("-", "app/a\n\u{1}\0\0\0\n", "line 2 is not valid text"),
