@@ -34,6 +34,9 @@ async fn try_lookup(query: &str) -> io::Result<Found> {
     let over_tcp = resolver(only_tcp(config.clone()), options.clone())?;
     let cause = match timeout(TCP_TIMEOUT, over_tcp.srv_lookup(name)).await {
         Ok(Ok(answer)) => return resolve_targets(&over_tcp, &answer).await,
+        Ok(Err(error)) if error.is_no_records_found() => {
+            return Err(explain(&error, "SRV records"));
+        }
         Ok(Err(error)) => error.to_string(),
         Err(_) => "timed out".into(),
     };
