@@ -1,6 +1,7 @@
 """Mock clusters, to view the page in states that are hard to reach."""
 
 import json
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -28,11 +29,12 @@ def now() -> int:
 
 def page() -> str:
     """Assembles the page from the working files, as `page.rs` does."""
+    scripts = re.findall(r'"page/(\w+\.js)"', PAGE.with_suffix(".rs").read_text())
     parts = {
         "key": KEY,
         "now": str(now()),
         "style": (PAGE / "style.css").read_text(),
-        "script": (PAGE / "main.js").read_text(),
+        "script": "".join((PAGE / name).read_text() for name in scripts),
     }
     html = (PAGE / "index.html").read_text()
     for name, part in parts.items():
@@ -82,6 +84,7 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
              "slow_clients", "refused_clients"), 0),
         "confirmations": dict.fromkeys(("met", "missed", "open", "refused"), 0),
         "absent": [],
+        "seed_problems": [],
         "map": {"keys": len(KEYS), "bytes": 4_321, "capacity": 512 << 20, "changes": 3,
                 "synchronized": more.get("ready", True), "full": False, "durable": True},
         "gauges": {"queue_depth": 17, "disk.free": 1_234_567_890, "load": 0.25},

@@ -1,91 +1,20 @@
-"""Drives the page of a real cluster in Chromium.
-
-test_page.py, after `cargo build`; RUMORMILL names another program.
-"""
+"""What the page shows of a real cluster."""
 
 import json
-import os
 import re
 import signal
 import socket
 import subprocess
 import tempfile
 import time
-import unittest
 from pathlib import Path
-from typing import IO
 
-from playwright.sync_api import Page, Route, expect
+from playwright.sync_api import expect
 
-from browser import chromium
-
-PROGRAM = os.environ.get("RUMORMILL", str(Path(__file__).parents[2] / "target/debug/rumormill"))
-
-# Far longer than anything should take, in milliseconds.
-PATIENCE = 60_000
-
-TOKEN = "0123456789abcdef"
+from harness import PATIENCE, PROGRAM, PageCase, put
 
 
-class Node:
-    """A running node. Its other lines are read when it ends."""
-
-    def __init__(self, *arguments: str) -> None:
-        periods = ("--gossip-interval", "50ms", "--probe-interval", "200ms")
-        command = (PROGRAM, "run", "--bind", "127.0.0.1:0", *periods, *arguments)
-        pipe, nowhere = subprocess.PIPE, subprocess.DEVNULL
-        self.process = subprocess.Popen(
-            command, stdin=pipe, stdout=nowhere, stderr=pipe, text=True
-        )
-        lines = self.process.stderr
-        assert lines
-        self.site = find(lines, r"serving (http://\S+)") if "--http" in command else ""
-        self.address = find(lines, r"listening on ([^;]+)")
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.communicate()
-
-
-def find(lines: IO[str], pattern: str) -> str:
-    for line in lines:
-        if found := re.search(pattern, line):
-            return found[1]
-    raise AssertionError(f"no line with {pattern!r}")
-
-
-def put(key: str, value: bytes) -> None:
-    subprocess.run((PROGRAM, "kv", "put", key), input=value, check=True, capture_output=True)
-
-
-def set_hidden(page: Page, is_hidden: bool) -> None:
-    """Imitates a switch of tabs, since Playwright keeps all pages visible."""
-    script = """value => {
-        Object.defineProperty(document, "hidden", { value, configurable: true });
-        document.dispatchEvent(new Event("visibilitychange"));
-    }"""
-    page.evaluate(script, is_hidden)
-
-
-class PageTest(unittest.TestCase):
-    def setUp(self) -> None:
-        sockets = self.enterContext(tempfile.TemporaryDirectory())
-        os.environ["RUMORMILL_SOCKETS"] = sockets
-        self.first = self.start("--http", "127.0.0.1:0")
-        self.page: Page = self.enterContext(chromium()).new_context().new_page()
-        self.page.set_default_timeout(PATIENCE)
-        self.errors: list[str] = []
-        self.page.on("pageerror", lambda error: self.errors.append(str(error)))
-        self.page.on("console", lambda line: self.errors.append(line.text))
-
-    def start(self, *arguments: str) -> Node:
-        node = Node(*arguments)
-        self.addCleanup(node.kill)
-        return node
-
-    def shows(self, place: str, text: str | re.Pattern[str]) -> None:
-        expect(self.page.locator(place)).to_contain_text(text, timeout=PATIENCE)
-
+class PageTest(PageCase):
     def test_members_messages_and_failures_appear(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#health", "Ready, and waiting for others")
@@ -123,43 +52,6 @@ class PageTest(unittest.TestCase):
         self.first.kill()
         self.shows("#health", "The node does not answer")
 
-    def test_the_links_are_tested_only_on_request_with_the_token(self) -> None:
-        token = self.enterContext(tempfile.NamedTemporaryFile("w"))
-        token.write(TOKEN)
-        token.flush()
-        flags = ("--http", "127.0.0.1:0", "--http-token-file", token.name)
-        node = self.start("--join", self.first.address, *flags)
-        self.page.goto(node.site.replace("//", f"//any:{TOKEN}@"))
-        self.shows("#health", "All 2 members are alive")
-        self.page.click("#test")
-        self.shows("#refusal", "Enter the token")
-        self.shows("#tested-at", "not tested yet")
-
-        self.page.fill("#token", TOKEN)
-        self.page.press("#token", "Enter")
-        self.shows("#conclusion", "all 2 members reach each other")
-        expect(self.page.locator("#matrix .good")).to_have_count(2)
-
-    def test_the_headline_warns_while_a_failed_test_is_shown(self) -> None:
-        self.start("--join", self.first.address)
-        self.page.goto(self.first.site)
-        self.shows("#health", "All 2 members are alive")
-        test = (PROGRAM, "reachability", f"--node={self.first.address}")
-
-        def block_a_link(route: Route) -> None:
-            blocked = {"healthy": False, "conclusion": ["nothing from b reaches c"]}
-            route.fulfill(json=route.fetch().json() | blocked)
-
-        self.page.route("**/reachability", block_a_link)
-        subprocess.run(test, check=True, capture_output=True)
-        self.shows("#health", "The latest test of the links has failed")
-        self.shows("#advice", "nothing from b reaches c")
-        expect(self.page.locator("body")).to_have_attribute("data-health", "warn")
-
-        self.page.unroute("**/reachability")
-        subprocess.run(test, check=True, capture_output=True)
-        self.shows("#health", "All 2 members are alive")
-
     def test_a_node_that_misses_members_points_to_the_firewall(self) -> None:
         closed = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
         closed.bind(("127.0.0.1", 0))
@@ -170,6 +62,19 @@ class PageTest(unittest.TestCase):
             self.page.goto(self.start("--http", "127.0.0.1:0", flag).site)
             self.shows("#health", headline)
             self.shows("#advice", "check firewalls")
+
+    def test_a_broken_file_of_seeds_is_named_until_it_is_mended(self) -> None:
+        file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "<b>seeds"
+        for flags, headline in [
+            ((), "does not reach its cluster"),
+            (("--join", self.first.address), "may not know all its seeds"),
+        ]:
+            self.page.goto(self.start("--http", "127.0.0.1:0", f"--join=file:{file}", *flags).site)
+            self.shows("#health", headline)
+            self.shows("#advice", str(file))
+        file.write_text(self.first.address)
+        self.shows("#health", "All 3 members are alive")
+        expect(self.page.locator("#advice")).to_be_hidden()
 
     def test_keys_appear_as_text_and_are_filtered(self) -> None:
         self.page.goto(self.first.site)
@@ -227,21 +132,6 @@ class PageTest(unittest.TestCase):
             expect(row.locator("pre")).to_have_count(0, timeout=PATIENCE)
         self.assertEqual(self.errors, [])
 
-    def test_hidden_tabs_leave_their_connections_to_others(self) -> None:
-        for tab in [self.page, *(self.page.context.new_page() for _ in range(7))]:
-            tab.goto(self.first.site, timeout=PATIENCE)
-            expect(tab.locator("#keys")).to_contain_text("No key yet", timeout=PATIENCE)
-            set_hidden(tab, True)
-        put("meanwhile", b"")
-        set_hidden(self.page, False)
-        self.shows("#keys", "meanwhile")
-        self.assertEqual(self.errors, [])
-
-        # The title of a hidden tab still follows the health.
-        expect(tab).to_have_title("✓ rumormill")
-        self.first.kill()
-        expect(tab).to_have_title("✕ rumormill", timeout=PATIENCE)
-
     def test_gauges_appear_as_text_and_vanish(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#gauges", "No gauge yet")
@@ -271,22 +161,6 @@ class PageTest(unittest.TestCase):
         self.shows("#members", "holds back messages")
         self.assertEqual(self.errors, [])
 
-    def test_a_node_that_hangs_is_not_shown_as_well(self) -> None:
-        self.page.goto(self.first.site)
-        self.shows("#about", "not encrypted")
-        self.first.process.send_signal(signal.SIGSTOP)
-        self.shows("#health", "The node does not answer")
-        self.first.process.send_signal(signal.SIGCONT)
-        self.shows("#health", "Ready, and waiting for others")
-
-    def test_the_page_reconnects_after_an_error_of_a_proxy(self) -> None:
-        self.page.route("**/updates", lambda route: route.fulfill(status=502))
-        with self.page.expect_response(lambda response: response.status == 502):
-            self.page.goto(self.first.site)
-        self.shows("#health", "The node does not answer")
-        self.page.unroute("**/updates")
-        self.shows("#health", "Ready, and waiting for others")
-
     def test_a_name_does_not_reorder_its_tags(self) -> None:
         name = "evil\u202e<b>x</b>"
         self.start("--join", self.first.address, "--name", name, "--tag", "zone=2")
@@ -296,7 +170,3 @@ class PageTest(unittest.TestCase):
         edges = ", ".join((place.format("bdi", "right"), place.format(".tag", "left")))
         name_ends, tag_begins = self.page.evaluate(f"[{edges}]")
         self.assertLessEqual(name_ends, tag_begins)
-
-
-if __name__ == "__main__":
-    unittest.main()

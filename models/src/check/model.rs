@@ -188,7 +188,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         Ok(Counterexample {
             misbehavior,
             seed,
-            ..Counterexample::new(property, report, world.size(), rendered)
+            ..Counterexample::new(property, report, world.size(), rendered.violating_invariant())
         }
         .into_error())
     }

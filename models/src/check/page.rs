@@ -13,8 +13,9 @@ pub const STYLE: &str = include_str!("page.css");
 /// Explains the symbols of a sequence diagram.
 pub const DIAGRAM_LEGEND: &str = "In the diagrams, time goes down. A dot is a timer or a request, a \
     ring a notice to the application, and an arrow a message. A dashed arrow is a message that was \
-    lost or ignored, a cross a loss or a crash, and a dotted line the beginning of a round. A bracket \
-    marks the steps that repeat for ever.";
+    lost or ignored, a cross a loss or a crash, and a dotted line the beginning of a round. An arrow \
+    with a hollow head is a message that has not arrived by the last step. A red band marks the step \
+    that violates an invariant, and a bracket the steps that repeat for ever.";
 
 const OVERLAY_LEGEND: &str = "An arrow leads from a node to a neighbour in its view. The step has added the \
     bold arrows, and removed the dashed ones. A dashed node is not running. Messages in flight are not shown.";

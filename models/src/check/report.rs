@@ -29,7 +29,7 @@ impl Counterexample {
         nodes: u8,
         run: RenderedExecution,
     ) -> Self {
-        let diagram = draw_svg(nodes.into(), run.steps(), run.back_to());
+        let diagram = draw_svg(nodes.into(), run.steps(), run.highlight());
         Self { property, report, misbehavior: None, seed: None, trace: run.trace, diagram }
     }
 

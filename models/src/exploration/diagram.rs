@@ -1,15 +1,21 @@
 //! Draws a run of the model checker, such as a counterexample, as a sequence diagram in SVG.
 
+mod flights;
+mod label;
+
 use std::fmt::Write as _;
 
 use rumormill_core::Protocol;
 
+use self::flights::{Fate, Flight, Flights};
+use self::label::Label;
 use crate::ModelPeer;
 use crate::markup::escape;
-use crate::world::{Acted, Cause, Envelope, ExecutionStep, RenderedEffect, RenderedStep};
+use crate::world::{Acted, Cause, ExecutionStep, RenderedEffect, RenderedStep};
 
 // Lengths are in pixels.
 const COLUMN: usize = 150;
+/// The height of a row whose labels need no more than one line.
 const ROW: usize = 30;
 const LEFT: usize = 60;
 const TOP: usize = 50;
@@ -18,9 +24,14 @@ const ASIDE: usize = 35;
 const NUMBER_WIDTH: usize = 24;
 /// The number of characters after which a caption is cut off.
 const CAPTION: usize = 110;
-/// The number of characters after which the label of an arrow is cut off. It then fits between two lifelines.
-const LABEL: usize = 19;
 const CAPTION_WIDTH: usize = 760;
+/// The gaps between the end of an arrow and its label.
+const BESIDE_HEAD: usize = 8;
+const BELOW_HEAD: usize = 3;
+/// How far the letters of a label may reach below its last baseline.
+const DESCENT: usize = 4;
+/// The arrow of a message in flight ends this far before the receiver's lifeline.
+const SHORTFALL: usize = 24;
 
 /// Draws an execution in SVG, with a lifeline for each of `nodes` nodes and a row for each step.
 ///
@@ -28,6 +39,7 @@ const CAPTION_WIDTH: usize = 760;
 /// - Green ring: the node notified its application.
 /// - Arrow: a message, from the row in which it was sent to the row in which it arrived; dashed if it
 ///   was lost or its receiver was not running. Its label is below its head.
+/// - Arrow with a hollow head: a message that has not arrived when the execution ends.
 /// - Small dot: the node crashed in the middle of a step, but this message got out.
 ///
 /// Each row shows its whole text as a tooltip. Messages with the same [`Debug`](std::fmt::Debug) text
@@ -43,217 +55,239 @@ pub fn sequence_diagram<X: Protocol<ModelPeer>>(
     draw_svg(nodes, &steps.iter().map(RenderedStep::of).collect::<Vec<_>>(), None)
 }
 
-/// If the run ends in a cycle, `back_to` is the index of the cycle's first step.
-pub(crate) fn draw_svg(nodes: usize, steps: &[RenderedStep], back_to: Option<usize>) -> String {
-    // A node that restarts at a new address gets a lifeline of its own.
-    let addresses = steps.iter().filter_map(|step| match step {
-        RenderedStep::Acted(acted) => Some(acted.node.index() + 1),
-        RenderedStep::Lost(it) | RenderedStep::CrowdedOut(it) => Some(it.to.index() + 1),
+/// Singles out the steps from an index to the end of the run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Highlight {
+    /// These steps repeat for ever.
+    Cycle(usize),
+    /// These steps form the transition that violates an invariant.
+    Violation(usize),
+}
+
+pub(crate) fn draw_svg(
+    nodes: usize,
+    steps: &[RenderedStep],
+    highlight: Option<Highlight>,
+) -> String {
+    let mut flights = Flights::default();
+    let follow = |(index, step)| flights.follow(index, step);
+    let crashing_senders = Vec::from_iter(steps.iter().enumerate().map(follow));
+    let flights = flights.finish();
+
+    let mut diagram = Diagram::new(lifelines(nodes, steps, &flights));
+    for (index, (step, sender)) in steps.iter().zip(crashing_senders).enumerate() {
+        diagram.row(step, sender, flights.iter().filter(|flight| flight.row() == index));
+    }
+    diagram.finish(highlight)
+}
+
+/// The number of lifelines. A node that restarts at a new address gets a lifeline of its own.
+fn lifelines(nodes: usize, steps: &[RenderedStep], flights: &[Flight<'_>]) -> usize {
+    let actors = steps.iter().filter_map(|step| match step {
+        RenderedStep::Acted(acted) => Some(acted.node),
         _ => None,
     });
-    let nodes = addresses.fold(nodes, usize::max);
-    let numbers = column(nodes.saturating_sub(1)) + ASIDE;
-    let mut diagram = Diagram { svg: String::new(), numbers, sent: vec![] };
-    let bottom = TOP + (steps.len() + 1) * ROW;
-    diagram.open(bottom);
-    (0..nodes).for_each(|node| diagram.life_line(node, bottom));
-    for (index, step) in steps.iter().enumerate() {
-        diagram.row(index, step);
-    }
-    if let Some(first) = back_to.filter(|it| *it < steps.len()) {
-        diagram.mark_cycle(row(first), row(steps.len() - 1));
-    }
-    diagram.svg.push_str("</svg>\n");
-    diagram.svg
+    let receivers = flights.iter().map(|flight| flight.to);
+    actors.chain(receivers).map(|node| node.index() + 1).fold(nodes, usize::max)
 }
 
 /// A diagram in progress.
 struct Diagram {
-    svg: String,
-    /// The x coordinate of the row numbers. The captions follow them.
-    numbers: usize,
-    /// The messages in flight, in the order in which they were sent.
-    sent: Vec<Sent>,
-}
-
-/// A message whose arrow is not drawn yet, because it has neither arrived nor been lost.
-struct Sent {
-    from: ModelPeer,
-    to: ModelPeer,
-    message: String,
-    /// The y coordinate of the row in which the message was sent.
-    y: usize,
-}
-
-impl Sent {
-    fn is(&self, from: Option<ModelPeer>, to: ModelPeer, message: &str) -> bool {
-        self.to == to && self.message == message && from.is_none_or(|from| from == self.from)
-    }
+    nodes: usize,
+    /// The symbols and arrows of the rows.
+    drawing: String,
+    /// The labels are painted last, so that no arrow covers them.
+    labels: String,
+    /// The y coordinate of each row so far.
+    rows: Vec<usize>,
+    /// For each gap between two lifelines, the y coordinate at which its labels end.
+    filled: Vec<usize>,
 }
 
 impl Diagram {
-    fn open(&mut self, bottom: usize) {
-        let (drawing, height) = (self.numbers + NUMBER_WIDTH, bottom + 20);
-        let width = drawing + CAPTION_WIDTH;
-        let _ = write!(
-            self.svg,
-            "<svg xmlns='http://www.w3.org/2000/svg' class='sequence' \
-             viewBox='0 0 {drawing} {height}' preserveAspectRatio='xMinYMin' width='{width}' \
-             height='{height}' style='--drawing:{drawing}px' font-family='sans-serif' \
-             font-size='12'><rect width='{width}' height='{height}' fill='white'/>"
-        );
+    fn new(nodes: usize) -> Self {
+        // A lone node needs a gap, too, for the labels of the messages to itself.
+        let gaps = nodes.max(2) - 1;
+        Self {
+            nodes,
+            drawing: String::new(),
+            labels: String::new(),
+            rows: Vec::new(),
+            filled: vec![TOP; gaps],
+        }
     }
 
-    fn life_line(&mut self, node: usize, bottom: usize) {
-        let (x, head, top) = (column(node), TOP - 20, TOP - 10);
-        let _ = write!(
-            self.svg,
-            "<text x='{x}' y='{head}' text-anchor='middle' font-weight='bold'>node {node}</text>\
-             <line x1='{x}' y1='{top}' x2='{x}' y2='{bottom}' stroke='#bbb'/>"
-        );
+    /// The x coordinate of the row numbers. The captions follow them.
+    fn numbers(&self) -> usize {
+        column(self.filled.len()) + ASIDE
     }
 
-    fn row(&mut self, index: usize, step: &RenderedStep) {
-        let (whole, number, y) = (step.describe(), index + 1, row(index));
-        let _ = write!(self.svg, "<g><title>{number}. {}</title>", escape(&whole));
-        self.draw(step, y);
-        let (x, base, caption) = (self.numbers, y + 4, escape(&shorten(&whole, CAPTION)));
+    /// The y coordinate of the next row.
+    fn next_row(&self) -> usize {
+        let below_labels = self.filled.iter().map(|end| end + ROW / 2);
+        below_labels.fold(self.rows.last().unwrap_or(&TOP) + ROW, usize::max)
+    }
+
+    /// Draws a step, and the arrows whose heads lie in its row.
+    fn row<'a>(
+        &mut self,
+        step: &RenderedStep,
+        crashing_sender: Option<ModelPeer>,
+        flights: impl Iterator<Item = &'a Flight<'a>>,
+    ) {
+        let y = self.next_row();
+        self.rows.push(y);
+        let number = self.rows.len();
+        let whole = step.describe();
+        let _ = write!(self.drawing, "<g><title>{number}. {}</title>", escape(&whole));
+        flights.for_each(|flight| self.arrow(flight, y));
+        self.symbols(step, crashing_sender, y);
+        let x = self.numbers();
+        let base = y + 4;
         let _ = write!(
-            self.svg,
+            self.drawing,
             "<text class='number' x='{x}' y='{base}' fill='#444'>{number}</text>\
-             <text class='caption' x='{}' y='{base}' fill='#444'>{caption}</text></g>",
+             <text class='caption' x='{}' y='{base}' fill='#444'>{}</text></g>",
             x + NUMBER_WIDTH,
+            escape(&shorten(&whole, CAPTION)),
         );
     }
 
-    fn draw(&mut self, step: &RenderedStep, y: usize) {
-        match step {
-            RenderedStep::NextRound | RenderedStep::Tick => {
+    fn symbols(&mut self, step: &RenderedStep, crashing_sender: Option<ModelPeer>, y: usize) {
+        match (step, crashing_sender) {
+            (RenderedStep::NextRound | RenderedStep::Tick, _) => {
+                let end = self.numbers() - 10;
                 let _ = write!(
-                    self.svg,
-                    "<line x1='0' y1='{y}' x2='{}' y2='{y}' stroke='#36c' stroke-dasharray='2 4'/>",
-                    self.numbers - 10,
+                    self.drawing,
+                    "<line x1='0' y1='{y}' x2='{end}' y2='{y}' stroke='#36c' stroke-dasharray='2 4'/>",
                 );
             }
-            RenderedStep::Crashed { node } => self.cross(at(*node), y),
-            RenderedStep::InVain(Envelope { from, to, message }) => {
-                self.arrow(*from, *to, message, y, true, false);
+            (RenderedStep::Crashed { node }, _) => self.cross(at(*node), y),
+            (
+                RenderedStep::Lost(it) | RenderedStep::CutOff(it, _) | RenderedStep::CrowdedOut(it),
+                _,
+            ) => self.cross(at(it.to), y),
+            (RenderedStep::Left(_), Some(sender)) => {
+                self.circle(at(sender), y, "r='3' fill='#222'");
             }
-            RenderedStep::Lost(envelope)
-            | RenderedStep::CutOff(envelope, _)
-            | RenderedStep::CrowdedOut(envelope) => {
-                let Envelope { from, to, message } = envelope;
-                self.arrow(*from, *to, message, y, true, false);
-                self.cross(at(*to), y);
-            }
-            RenderedStep::Left(envelope) => {
-                if let Some(sent) = self.latest(envelope) {
-                    self.sent[sent].y = y;
-                    self.circle(at(self.sent[sent].from), y, "r='3' fill='#222'");
-                }
-            }
-            RenderedStep::NeverLeft(envelope) => {
-                if let Some(sent) = self.latest(envelope) {
-                    let Sent { from, .. } = self.sent.remove(sent);
-                    self.cross(at(from), y);
-                }
-            }
-            RenderedStep::Acted(acted) => self.act(acted, y),
+            (RenderedStep::NeverLeft(_), Some(sender)) => self.cross(at(sender), y),
+            (RenderedStep::Acted(acted), _) => self.act(acted, y),
+            (RenderedStep::InVain(_) | RenderedStep::Left(_) | RenderedStep::NeverLeft(_), _) => {}
         }
     }
 
-    fn act(&mut self, Acted { node, from, steps, copied, torn, forged }: &Acted, y: usize) {
+    fn act(&mut self, Acted { node, steps, torn, forged, .. }: &Acted, y: usize) {
         match steps.first().map(|first| &first.cause) {
             _ if *forged => self.circle(at(*node), y, "r='5' fill='#c33'"),
-            Some(Cause::Message(message)) => {
-                self.arrow(*from, *node, message, y, false, *copied);
-            }
+            Some(Cause::Message(_)) => {}
             _ => self.circle(at(*node), y, "r='5' fill='#36c'"),
         }
-        let effects = || steps.iter().flat_map(|step| &step.effects);
-        if effects().any(|effect| matches!(effect, RenderedEffect::Notify(_))) {
+        let mut effects = steps.iter().flat_map(|step| &step.effects);
+        if effects.any(|effect| matches!(effect, RenderedEffect::Notify(_))) {
             self.circle(at(*node), y, "r='8' fill='none' stroke='#293' stroke-width='2'");
         }
-        effects().for_each(|effect| self.send(*node, effect, y));
         if *torn {
             self.cross(at(*node), y);
         }
     }
 
-    fn send(&mut self, from: ModelPeer, effect: &RenderedEffect, y: usize) {
-        if let RenderedEffect::Send { to, message } = effect {
-            for &to in to {
-                self.sent.push(Sent { from, to, message: message.clone(), y });
-            }
-        }
-    }
+    /// Draws the arrow of a message and its label, in the row at `row`.
+    fn arrow(&mut self, flight: &Flight<'_>, row: usize) {
+        let receiver = flight.to.index();
+        // The label lies on the sender's side of the receiver. The last lifeline has no gap on its right.
+        let is_left = flight.from.index() < receiver || receiver == self.filled.len();
+        let gap = receiver - usize::from(is_left);
+        let before = |distance| {
+            if is_left { column(receiver) - distance } else { column(receiver) + distance }
+        };
+        let (x, y) = match flight.fate {
+            Fate::InFlight => (before(SHORTFALL), self.filled[gap].max(row) + ROW / 2),
+            Fate::Received(_) | Fate::Lost(_) => (column(receiver), row),
+        };
+        self.drawing += &arrow_svg((at(flight.from), self.rows[flight.sent]), (x, y), flight.fate);
 
-    /// The index in `sent` of the most recently sent message that matches the envelope.
-    fn latest(&self, envelope: &Envelope<String>) -> Option<usize> {
-        self.sent.iter().rposition(|sent| sent.is(envelope.from, envelope.to, &envelope.message))
-    }
-
-    /// Draws the arrow of a message, from the row in which it was sent to the row at `y`.
-    ///
-    /// If the sender is unknown, `from` is `None`. The arrow then starts at the oldest message in
-    /// flight with this text and receiver. `stays` means that the network duplicated the message,
-    /// so a copy remains in flight.
-    fn arrow(
-        &mut self,
-        from: Option<ModelPeer>,
-        to: ModelPeer,
-        message: &str,
-        y: usize,
-        lost: bool,
-        stays: bool,
-    ) {
-        let is_it = |sent: &Sent| sent.is(from, to, message);
-        let Some(index) = self.sent.iter().position(is_it) else { return };
-        let (start_x, start_y) = (at(self.sent[index].from), self.sent[index].y);
-        if !stays {
-            self.sent.remove(index);
-        }
-        let style = if lost { "stroke='#c33' stroke-dasharray='5 4'" } else { "stroke='#222'" };
-        let x = at(to);
-        let (across, down) = (x as f64 - start_x as f64, y as f64 - start_y as f64);
-        let degrees = libm::atan2(down, across).to_degrees().round();
-        let _ = write!(
-            self.svg,
-            "<line x1='{start_x}' y1='{start_y}' x2='{x}' y2='{y}' {style}/>\
-             <path d='M0 0-8-4-8 4z' transform='translate({x} {y})rotate({degrees})' fill='#222'/>",
-        );
-        let (anchor, beside) = if start_x < x { ("end", x - 8) } else { ("start", x + 8) };
-        let _ = write!(
-            self.svg,
-            "<text class='message' x='{beside}' y='{}' text-anchor='{anchor}' font-size='11' fill='#444'>{}</text>",
-            y + 15,
-            escape(&shorten(message, LABEL)),
-        );
-    }
-
-    /// Draws a bracket beside the rows that repeat for ever.
-    fn mark_cycle(&mut self, first: usize, last: usize) {
-        let (top, bottom) = (first - ROW / 2, last + ROW / 2);
-        let _ = write!(
-            self.svg,
-            "<path class='cycle' d='M36 {top}H24V{bottom}H36' fill='none' stroke='#36c' stroke-width='2'/>\
-             <text class='cycle' transform='translate(18 {})rotate(-90)' text-anchor='middle' \
-             fill='#36c'>for ever</text>",
-            top.midpoint(bottom),
-        );
+        let label = Label::new(flight.message);
+        let left = before(BESIDE_HEAD) - if is_left { label.width() } else { 0 };
+        self.labels += &label.svg(left, y + BELOW_HEAD);
+        self.filled[gap] = y + BELOW_HEAD + label.height();
     }
 
     fn circle(&mut self, x: usize, y: usize, style: &str) {
-        let _ = write!(self.svg, "<circle cx='{x}' cy='{y}' {style}/>");
+        let _ = write!(self.drawing, "<circle cx='{x}' cy='{y}' {style}/>");
     }
 
     fn cross(&mut self, x: usize, y: usize) {
         let (left, top) = (x - 6, y - 6);
         let _ = write!(
-            self.svg,
+            self.drawing,
             "<path d='M{left} {top}l12 12m0 -12l-12 12' stroke='#c33' stroke-width='3'/>"
         );
     }
+
+    fn finish(self, highlight: Option<Highlight>) -> String {
+        let bottom = self.next_row();
+        let height = bottom + 20;
+        let visible = self.numbers() + NUMBER_WIDTH;
+        let width = visible + CAPTION_WIDTH;
+        let highlight = highlight.and_then(|it| self.highlight(it)).unwrap_or_default();
+        let lifelines = String::from_iter((0..self.nodes).map(|node| lifeline_svg(node, bottom)));
+        let Self { drawing, labels, .. } = self;
+        format!(
+            "<svg xmlns='http://www.w3.org/2000/svg' class='sequence' \
+             viewBox='0 0 {visible} {height}' preserveAspectRatio='xMinYMin' width='{width}' \
+             height='{height}' style='--drawing:{visible}px' font-family='sans-serif' \
+             font-size='12'><rect width='{width}' height='{height}' fill='white'/>\
+             {highlight}{lifelines}{drawing}{labels}</svg>\n"
+        )
+    }
+
+    /// A bracket beside a cycle, or a red band behind a violation. `None` if it would have no row.
+    fn highlight(&self, highlight: Highlight) -> Option<String> {
+        let (Highlight::Cycle(first) | Highlight::Violation(first)) = highlight;
+        let y = *self.rows.get(first)?;
+        let top = y - ROW / 2 + DESCENT;
+        let bottom = self.next_row() - ROW / 2 + DESCENT;
+        Some(match highlight {
+            Highlight::Cycle(_) => format!(
+                "<path class='cycle' d='M36 {top}H24V{bottom}H36' fill='none' stroke='#36c' stroke-width='2'/>\
+                 <text class='cycle' transform='translate(18 {})rotate(-90)' text-anchor='middle' \
+                 fill='#36c'>for ever</text>",
+                top.midpoint(bottom),
+            ),
+            Highlight::Violation(_) => format!(
+                "<rect class='violation' y='{top}' width='{}' height='{}' rx='4' fill='#fbeae7'/>\
+                 <text class='violation' x='4' y='{}' font-weight='bold' fill='#c33'>✗ fails</text>",
+                self.numbers() + NUMBER_WIDTH,
+                bottom - top,
+                y + 4,
+            ),
+        })
+    }
+}
+
+fn lifeline_svg(node: usize, bottom: usize) -> String {
+    let x = column(node);
+    format!(
+        "<text x='{x}' y='{}' text-anchor='middle' font-weight='bold'>node {node}</text>\
+         <line x1='{x}' y1='{}' x2='{x}' y2='{bottom}' stroke='#bbb'/>",
+        TOP - 20,
+        TOP - 10,
+    )
+}
+
+fn arrow_svg((start_x, start_y): (usize, usize), (x, y): (usize, usize), fate: Fate) -> String {
+    let (line, head) = match fate {
+        Fate::Received(_) => ("stroke='#222'", "fill='#222'"),
+        Fate::Lost(_) => ("stroke='#c33' stroke-dasharray='5 4'", "fill='#222'"),
+        Fate::InFlight => ("stroke='#222'", "class='in-flight' fill='white' stroke='#222'"),
+    };
+    let across = x as f64 - start_x as f64;
+    let down = y as f64 - start_y as f64;
+    let degrees = libm::atan2(down, across).to_degrees().round();
+    format!(
+        "<line x1='{start_x}' y1='{start_y}' x2='{x}' y2='{y}' {line}/>\
+         <path d='M0 0-8-4-8 4z' transform='translate({x} {y})rotate({degrees})' {head}/>",
+    )
 }
 
 /// The x coordinate of a node's lifeline.
@@ -263,11 +297,6 @@ fn at(node: ModelPeer) -> usize {
 
 fn column(node: usize) -> usize {
     LEFT + node * COLUMN
-}
-
-/// The y coordinate of the step with this index.
-fn row(index: usize) -> usize {
-    TOP + (index + 1) * ROW
 }
 
 fn shorten(text: &str, most: usize) -> String {

@@ -140,7 +140,7 @@ impl ErasedModel {
     /// The execution as a sequence diagram, in SVG.
     #[must_use]
     pub fn diagram(&self, execution: &RenderedExecution) -> String {
-        draw_svg(self.engine.size().into(), execution.steps(), execution.back_to())
+        draw_svg(self.engine.size().into(), execution.steps(), execution.highlight())
     }
 
     /// The numbers of states and transitions that the graph would have without symmetry reduction;

@@ -133,7 +133,9 @@ impl Exploration {
         title: &Title,
     ) -> Result<Option<RenderedExecution>, ExecutionError> {
         let Some(run) = &verdict.evidence else { return Ok(None) };
-        engine.render(&self.classes(run), run.back_to, title).map(Some)
+        let rendered = engine.render(&self.classes(run), run.back_to, title)?;
+        let is_violation = verdict.notion == PropertyKind::Always && !verdict.holds;
+        Ok(Some(if is_violation { rendered.violating_invariant() } else { rendered }))
     }
 
     /// The encoded states of a run.

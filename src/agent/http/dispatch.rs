@@ -170,6 +170,7 @@ async fn ready(service: &Service) -> Response {
         (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
         (Err(NotReady::Founding), _) => MAY_BE_FOUND,
         (Err(NotReady::CopyingMap), _) => COPYING,
+        (Err(NotReady::NoSeedAddress), _) => "no seed has an address",
         (Err(NotReady::Paused), _) => "the node was paused",
         (Err(NotReady::StoreFailed), _) => "the state of the protocols cannot be stored",
         (Err(NotReady::ProtocolStopped), _) => "a required protocol has stopped",

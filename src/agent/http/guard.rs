@@ -90,6 +90,15 @@ pub(super) enum Refusal {
     Site,
     #[error("the token is missing or wrong; send it as \"Authorization: Bearer TOKEN\"")]
     Token,
+    #[error(
+        "the token is missing or wrong; in a browser, reload the page, and enter the token as the password, with any user \
+         name; otherwise send it as \"Authorization: Bearer TOKEN\""
+    )]
+    PageToken,
+    /// A wrong token in the form of the status page. Status 401 would make the browser forget the
+    /// password with which it reads.
+    #[error("the token is refused; enter the current token from --http-token-file")]
+    FormToken,
     #[error("a password does not permit changes; use \"Authorization: Bearer TOKEN\"")]
     Password,
     #[error(
@@ -108,8 +117,8 @@ impl Refusal {
         match self {
             Self::InvalidHost => StatusCode::BAD_REQUEST,
             Self::Host => StatusCode::MISDIRECTED_REQUEST,
-            Self::Site | Self::ReadOnly | Self::NoToken => StatusCode::FORBIDDEN,
-            Self::Token | Self::Password => StatusCode::UNAUTHORIZED,
+            Self::Site | Self::FormToken | Self::ReadOnly | Self::NoToken => StatusCode::FORBIDDEN,
+            Self::Token | Self::PageToken | Self::Password => StatusCode::UNAUTHORIZED,
         }
     }
 }
@@ -154,7 +163,11 @@ impl Guard {
         }
         let Credentials { secret, is_password } = Credentials::of(head);
         let role = self.tokens.borrow().role(&secret);
+        // Browsers add this header to every change, and `check_site` has refused those of other sites.
+        let is_from_page = head.headers.contains_key(ORIGIN);
         match (role, access) {
+            (Role::Stranger, Access::Page) => return Err(Refusal::PageToken),
+            (Role::Stranger, Access::Change) if is_from_page => return Err(Refusal::FormToken),
             (Role::Stranger, _) => return Err(Refusal::Token),
             (Role::Reader, Access::Change) => return Err(Refusal::ReadOnly),
             (Role::Writer, Access::Change) if is_password => return Err(Refusal::Password),
@@ -389,8 +402,9 @@ mod tests {
         assert_eq!(with(Access::Probe, "none"), Ok(()));
         for access in [Access::Page, Access::Metrics, Access::Read, Access::Change] {
             assert_eq!(with(access, &writer), Ok(()));
+            let refusal = if access == Access::Page { Refusal::PageToken } else { Refusal::Token };
             for wrong in ["", "none", "Bearer ", &SECRET[1..], &basic("any:"), &basic(SECRET)] {
-                assert_eq!(with(access, wrong), Err(Refusal::Token), "{wrong}");
+                assert_eq!(with(access, wrong), Err(refusal), "{wrong}");
             }
         }
         for access in [Access::Page, Access::Metrics, Access::Read] {
@@ -398,6 +412,15 @@ mod tests {
         }
         assert_eq!(with(Access::Change, &reader), Err(Refusal::ReadOnly));
         assert_eq!(with(Access::Change, &password), Err(Refusal::Password));
+    }
+
+    #[test]
+    fn a_wrong_token_from_the_page_is_refused_without_a_challenge() {
+        let headers =
+            [("host", "localhost"), ("origin", "http://localhost"), ("authorization", "Bearer no")];
+        let status = |access| check(&guard(true), access, &headers).map_err(Refusal::status);
+        assert_eq!(status(Access::Change), Err(StatusCode::FORBIDDEN));
+        assert_eq!(status(Access::Read), Err(StatusCode::UNAUTHORIZED));
     }
 
     #[test]

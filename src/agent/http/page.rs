@@ -14,7 +14,25 @@ const TEMPLATE: &str = include_str!("page/index.html");
 
 const STYLE: &str = include_str!("page/style.css");
 
-const SCRIPT: &str = include_str!("page/main.js");
+/// The files share one scope, and run in this order.
+const SCRIPT: &str = concat!(
+    include_str!("page/dom.js"),
+    include_str!("page/text.js"),
+    include_str!("page/names.js"),
+    include_str!("page/requests.js"),
+    include_str!("page/connection.js"),
+    include_str!("page/reading.js"),
+    include_str!("page/health.js"),
+    include_str!("page/members.js"),
+    include_str!("page/topology.js"),
+    include_str!("page/messages.js"),
+    include_str!("page/counters.js"),
+    include_str!("page/reachability.js"),
+    include_str!("page/placements.js"),
+    include_str!("page/protocols.js"),
+    include_str!("page/map.js"),
+    include_str!("page/main.js"),
+);
 
 /// The status page. Its content security policy allows only the script and the style with this response's nonce.
 pub(super) fn page() -> Result<Response> {

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use roxmltree::Document;
+use roxmltree::{Document, Node};
 use rumormill_core::{Context, Never, Protocol};
 use rumormill_models::check::CheckError;
 use rumormill_models::{ClusterCheck, ModelPeer};
@@ -52,6 +52,27 @@ fn a_page_shows_the_users_text_as_text() -> Result<(), Box<dyn Error>> {
             let elements = page.descendants().filter(|it| it.tag_name().name() == *tag);
             let mut texts = elements.flat_map(|it| it.descendants()).filter_map(|it| it.text());
             assert!(texts.any(|it| it.contains(MARKUP)), "no text in `{tag}`");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_diagram_shows_the_violating_step_and_whole_messages() -> Result<(), Box<dyn Error>> {
+    let text = "a message that is far too long for one line between two nodes";
+    let check = ClusterCheck::new(Board::default())
+        .request(0, text.into())
+        .always("all agree", |all| all.agree_on(|it| &it.text));
+    for error in [check.explore().err(), check.sample(0..100).err()] {
+        let html = error.ok_or("one node gets the text first")?.html();
+        let page = Document::parse(html.trim_start_matches("<!DOCTYPE html>"))?;
+        let of_class =
+            |class| page.descendants().filter(move |it| it.attribute("class") == Some(class));
+        assert_eq!(of_class("violation").filter(|it| it.tag_name().name() == "rect").count(), 1);
+        assert_eq!(of_class("message").count(), 2, "the text is sent to two nodes");
+        for label in of_class("message") {
+            let lines = label.descendants().filter(Node::is_text).filter_map(|it| it.text());
+            assert_eq!(String::from_iter(lines), format!("{text:?}"));
         }
     }
     Ok(())

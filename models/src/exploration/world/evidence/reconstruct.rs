@@ -9,6 +9,7 @@ use rumormill_core::trace::Title;
 
 use super::explain::InternedStep;
 use super::render::{RenderedStep, lines};
+use crate::diagram::Highlight;
 use crate::world::engine::Engine;
 use crate::world::{State, Successors, WorldError};
 
@@ -37,6 +38,8 @@ pub(crate) struct InternedExecution {
     pub(crate) happened: Vec<InternedStep>,
     /// If the run ends in a cycle (a *lasso*), the index of the step at which the cycle begins.
     pub(crate) back_to: Option<usize>,
+    /// The index of the first step of the last transition. `None` for a random walk.
+    pub(crate) last_transition: Option<usize>,
     /// The state in which the run ends.
     pub(crate) end: State,
 }
@@ -54,6 +57,8 @@ pub(crate) enum IdleTimers {
 pub struct RenderedExecution {
     steps: Vec<RenderedStep>,
     back_to: Option<usize>,
+    last_transition: Option<usize>,
+    violates_invariant: bool,
     /// The replayable trace.
     pub trace: Vec<u8>,
 }
@@ -69,9 +74,18 @@ impl RenderedExecution {
         &self.steps
     }
 
-    /// If the run ends in a cycle, the index of the cycle's first step.
-    pub(crate) fn back_to(&self) -> Option<usize> {
-        self.back_to
+    /// Declares that the last transition violates an invariant.
+    pub(crate) fn violating_invariant(self) -> Self {
+        Self { violates_invariant: true, ..self }
+    }
+
+    /// The steps that a diagram singles out.
+    pub(crate) fn highlight(&self) -> Option<Highlight> {
+        if self.violates_invariant {
+            self.last_transition.map(Highlight::Violation)
+        } else {
+            self.back_to.map(Highlight::Cycle)
+        }
     }
 }
 
@@ -86,7 +100,8 @@ impl Engine {
         let execution = &self.execution_through(classes, back_to, IdleTimers::First)?;
         let (steps, trace) =
             (self.render_steps(&execution.happened)?, self.trace(execution, title)?);
-        Ok(RenderedExecution { steps, back_to: execution.back_to, trace })
+        let InternedExecution { back_to, last_transition, .. } = *execution;
+        Ok(RenderedExecution { steps, back_to, last_transition, violates_invariant: false, trace })
     }
 
     /// The rendered steps of a run through these classes.
@@ -129,15 +144,18 @@ impl Engine {
         let first = states.first().ok_or(ExecutionError::Empty)?;
         let mut happened = self.explain_first(first)?.ok_or(ExecutionError::NoStep(0))?;
         let mut goes_on_at = (back_to == Some(0)).then_some(happened.len());
+        let mut last_transition = Some(0);
         for (index, pair) in states.windows(2).enumerate() {
             let steps = self.explain(pair[0], pair[1], idle)?;
+            last_transition = Some(happened.len());
             happened.extend(steps.ok_or(ExecutionError::NoStep(index))?);
             if back_to == Some(index + 1) {
                 goes_on_at = Some(happened.len());
             }
         }
         let end = self.decoded(states[states.len() - 1]);
-        Ok(InternedExecution { lives: self.lives(&happened), happened, back_to: goes_on_at, end })
+        let lives = self.lives(&happened);
+        Ok(InternedExecution { lives, happened, back_to: goes_on_at, last_transition, end })
     }
 
     /// The state of each node in these steps, before its start and after its last complete step.

@@ -82,8 +82,9 @@ impl Walk {
     /// The listing ends with the current states of the nodes.
     pub(crate) fn render(self, title: &Title) -> Result<(Listing, Vec<u8>), WorldError> {
         let Self { engine, happened, state: end } = self;
+        let lives = engine.lives(&happened);
         let execution =
-            InternedExecution { lives: engine.lives(&happened), happened, back_to: None, end };
+            InternedExecution { lives, happened, back_to: None, last_transition: None, end };
         Ok((engine.listing(&execution)?, engine.trace(&execution, title)?))
     }
 
