@@ -1,6 +1,7 @@
 """Mock clusters, to view the page in states that are hard to reach."""
 
 import json
+import re
 import threading
 import time
 from collections.abc import Iterator
@@ -9,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-PAGE = Path(__file__).parents[2] / "src/agent/http/page.html"
+PAGE = Path(__file__).parents[2] / "src/agent/http/page"
 
 KEY = "a2V5"
 
@@ -24,6 +25,21 @@ KEYS = [
 
 def now() -> int:
     return round(time.time() * 1000)
+
+
+def page() -> str:
+    """Assembles the page from the working files, as `page.rs` does."""
+    scripts = re.findall(r'"page/(\w+\.js)"', PAGE.with_suffix(".rs").read_text())
+    parts = {
+        "key": KEY,
+        "now": str(now()),
+        "style": (PAGE / "style.css").read_text(),
+        "script": "".join((PAGE / name).read_text() for name in scripts),
+    }
+    html = (PAGE / "index.html").read_text()
+    for name, part in parts.items():
+        html = html.replace("{{" + name + "}}", part)
+    return html
 
 
 def member(number: int, state: str = "alive", minutes: float = 60, **more: Any) -> Status:
@@ -68,6 +84,7 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
              "slow_clients", "refused_clients"), 0),
         "confirmations": dict.fromkeys(("met", "missed", "open", "refused"), 0),
         "absent": [],
+        "seed_problems": [],
         "map": {"keys": len(KEYS), "bytes": 4_321, "capacity": 512 << 20, "changes": 3,
                 "synchronized": more.get("ready", True), "full": False, "durable": True},
         "gauges": {"queue_depth": 17, "disk.free": 1_234_567_890, "load": 0.25},
@@ -166,8 +183,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Security-Policy", policy + "connect-src 'self'; img-src data:")
         self.send_header("Content-Type", "text/html; charset=utf-8")
         self.end_headers()
-        page = PAGE.read_text().replace("{{key}}", KEY).replace("{{now}}", str(now()))
-        self.wfile.write(page.encode())
+        self.wfile.write(page().encode())
 
     def log_message(self, *_: Any) -> None:
         """Says nothing."""
