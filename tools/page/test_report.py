@@ -11,6 +11,9 @@ from playwright.sync_api import Locator, expect
 from browser import chromium
 from harness import PHONE, PROGRAM
 
+# Long labels, an invariant that a send violates, and a witness.
+SUITES = ("push-3", "printed-search-back-2", "printed-walk-degrees-4")
+
 # The labels that leave their diagram, or cover another label.
 MISPLACED_LABELS = """svg => {
     const frame = svg.getBoundingClientRect();
@@ -37,30 +40,26 @@ def lies_within(inner: Locator, outer: Locator) -> bool:
 class ReportTest(unittest.TestCase):
     def setUp(self) -> None:
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        command = (PROGRAM, "check", "push-3", "--report", str(folder))
+        command = (PROGRAM, "check", *SUITES, "--report", str(folder))
         subprocess.run(command, check=True, capture_output=True)
         self.page = self.enterContext(chromium()).new_page()
         self.page.goto((folder / "index.html").as_uri())
         self.page.get_by_role("button").click()
 
     def test_a_send_that_violates_an_invariant_is_drawn_and_marked(self) -> None:
-        invariant = self.page.locator(".caught", has_text="always")
-        last_send = self.page.locator(".story li:last-child", has_text="sends")
-        bugs = self.page.locator(".bugs > li").filter(has=invariant).filter(has=last_send).all()
-        self.assertTrue(bugs)
-        for bug in bugs:
-            band = bug.locator("rect.violation")
-            expect(band).to_be_visible()
-            self.assertTrue(lies_within(bug.locator(".number").last, band))
-            self.assertFalse(lies_within(bug.locator(".number").first, band))
-            self.assertTrue(lies_within(bug.locator(".in-flight").last, band))
-            sent = re.findall(r"sends (.*?) to \[", bug.locator(".story li").last.inner_text())
-            self.assertIn(bug.locator(".message").last.text_content(), sent)
+        run = self.page.locator(".properties > li", has_text="is not asked its own query")
+        band = run.locator("rect.violation")
+        expect(band).to_be_visible()
+        self.assertTrue(lies_within(run.locator(".number").last, band))
+        self.assertFalse(lies_within(run.locator(".number").first, band))
+        self.assertTrue(lies_within(run.locator(".in-flight").last, band))
+        sent = re.findall(r"sends (.*?) to \[", run.locator(".story li").last.inner_text())
+        self.assertIn(run.locator(".message").last.text_content(), sent)
 
     def test_a_witness_has_no_violation(self) -> None:
-        witnesses = self.page.locator(".properties .sequence")
-        self.assertGreater(witnesses.count(), 0)
-        expect(witnesses.locator(".violation")).to_have_count(0)
+        witness = self.page.locator("#printed-walk-degrees-4 .properties .sequence")
+        expect(witness).to_be_visible()
+        expect(witness.locator(".violation")).to_have_count(0)
 
     def test_each_label_can_be_read_in_full_on_a_phone(self) -> None:
         self.page.set_viewport_size({"width": PHONE, "height": 800})
