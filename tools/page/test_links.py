@@ -65,7 +65,7 @@ class LinksTest(PageCase):
         others[0].kill()
         self.shows("#health", "1 member has failed")
         self.first.test_links()
-        self.shows("#health", "The latest test of the links has failed")
+        self.shows("#health", "1 member has failed. The latest test of the links has failed")
         self.assert_stands_once("members forget --failed")
         expect(self.page.locator("#conclusion code")).to_have_text(
             "rumormill members forget --failed"

@@ -62,7 +62,7 @@ function health(members) {
     status.map.full && "This node has no capacity for the whole map",
     (testReading.error || keysReading.error) && "A section of this page cannot be updated",
   ].filter(Boolean);
-  if (troubles.length) return ["warn", "!", troubles.join(", "), advice(failed, indirect, test)];
+  if (troubles.length) return ["warn", "!", troubles.join(". "), advice(failed, indirect, test)];
   if (Date.now() - lostAt < 60_000) return ["warn", "!", "Messages were lost"];
   const alive = members.filter(it => it.state === "alive").length;
   return alive === 1 ? ["good", "✓", "Ready, and waiting for others"] : ["good", "✓", `All ${alive.toLocaleString("en")} members are alive`];
