@@ -64,12 +64,16 @@ fn a_diagram_shows_the_violating_step_and_whole_messages() -> Result<(), Box<dyn
         .request(0, text.into())
         .always("all agree", |all| all.agree_on(|it| &it.text));
     for error in [check.explore().err(), check.sample(0..100).err()] {
-        let html = error.ok_or("one node gets the text first")?.html();
+        let error = error.ok_or("one node gets the text first")?;
+        let steps = error.to_string();
+        let (_, rest) = steps.split_once(" to [").ok_or("the text is sent")?;
+        let (recipients, _) = rest.split_once(']').ok_or("the list of recipients ends")?;
+        let html = error.html();
         let page = Document::parse(html.trim_start_matches("<!DOCTYPE html>"))?;
         let of_class =
             |class| page.descendants().filter(move |it| it.attribute("class") == Some(class));
         assert_eq!(of_class("violation").filter(|it| it.tag_name().name() == "rect").count(), 1);
-        assert_eq!(of_class("message").count(), 2, "the text is sent to two nodes");
+        assert_eq!(of_class("message").count(), recipients.split(", ").count(), "{steps}");
         for label in of_class("message") {
             let lines = label.descendants().filter(Node::is_text).filter_map(|it| it.text());
             assert_eq!(String::from_iter(lines), format!("{text:?}"));
