@@ -39,7 +39,7 @@ fn model(writes_back: bool) -> ClusterCheck<ModelPeer, Register> {
 
 fn complete_nodes() -> ClusterCheck<SocketPeer, Register> {
     let calls = (1..=18).map(|n| (n % VOTERS, if n % 2 == 0 { Write(n.into()) } else { Read }));
-    check(true).calls(calls).new_addresses(true).observe_for(Duration::ZERO)
+    check(true).calls(calls).observe_for(Duration::ZERO)
 }
 
 fn main() {

@@ -71,9 +71,8 @@ enum Action {
     Export(Export),
     /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
     ///
-    /// Without --format, exports of `kv`, Consul and etcd are recognised by their content, and `.env`, `.env.*`, `*.env`
-    /// and `*.csv` by their names. Other input is read as lines of key=value; quoted values or `export` make it a .env
-    /// file, and the header key,value makes it CSV. Other keys of the map stay as they are.
+    /// Without --format, exports of `kv`, Consul and etcd are recognised by their content, and `.env`, `.env.*`, `*.env`,
+    /// `*.csv` and `*.tsv` by their names. Other input is read as lines of key=value. Other keys of the map stay as they are.
     Import(Import),
 }
 

@@ -99,7 +99,7 @@ fn a_vote_must_be_stored() -> Result<(), CheckError> {
     let covered = [
         "✓ always: one leader\n✓ sometimes: a leader\n",
         "3 nodes with stored state, 2 requests, 3 messages in flight: ",
-        "with: a cold start, false suspicions, unlimited loss, 1 duplicate, 1 restart, new addresses\n",
+        "with: a cold start, false suspicions, unlimited loss, 1 duplicate, 1 restart, new addresses",
     ];
     has_parts(summary.to_string(), &covered);
     Ok(())

@@ -134,7 +134,9 @@ fn a_summary_names_the_properties_for_which_the_bound_has_dropped_messages()
     let summary = lock(true).in_flight(20).explore()?;
     assert!(summary.covers_unbounded_network() && !summary.to_string().contains("dropped"));
 
-    let mixed = counts_at_most(9, &[Order::Send(2); 2])
+    // The node counts nothing until all four messages are in flight.
+    let orders = [Order::Deaf(true), Order::Send(2), Order::Send(2), Order::Deaf(false)];
+    let mixed = counts_at_most(9, &orders)
         .sometimes("four", |all| all.states().any(|it| it.received == 4))
         .eventually_always("live", |_| true);
     let parts = ["for `few`, `four`, any number", "scope of `live`", "`four` never holds within"];
@@ -293,13 +295,15 @@ fn without_loss_the_default_bound_refutes_nothing() -> Result<(), CheckError> {
 
 #[test]
 fn without_loss_the_fallback_delays_the_messages_that_it_has_dropped() {
-    // The search without a bound gives up on `few` before it tries a crash.
-    let check = counts_at_most(30, &[Order::Send(2); 10])
+    // The search without a bound gives up on `few` before it tries a crash. The violation needs the last order, and
+    // so all 20 messages.
+    let orders = [[Order::Send(2); 10].as_slice(), &[Order::Deaf(true)]].concat();
+    let check = counts_at_most(30, &orders)
         .loss(false)
         .cold_start(false)
         .restarts(1)
         .always("none alone", |all| {
-            all.states().count() == 2 || all.states().all(|it| it.received == 0)
+            all.states().count() == 2 || all.states().all(|it| it.received == 0 || !it.is_deaf)
         });
     let text = refuted(check, &["✗ always: none alone"]);
     assert_eq!(text.matches("still in flight").count(), 19);
