@@ -60,6 +60,17 @@ fn a_sample_of_the_seeds_violates_no_invariant() {
 }
 
 #[test]
+fn the_fingerprint_depends_only_on_the_seeds() {
+    let fingerprint = |seed, threads| {
+        let output = stress(&[seed, threads, "--runs=2", "--fingerprint", "--json"]);
+        serde_json::from_str::<Value>(&output).expect("a document")["fingerprint"].take()
+    };
+    let first = fingerprint("--seed=22", "--threads=1");
+    assert_eq!(first, fingerprint("--seed=22", "--threads=2"));
+    assert_ne!(first, fingerprint("--seed=23", "--threads=2"));
+}
+
+#[test]
 fn restarted_nodes_that_a_virtual_seed_misleads_find_their_cluster() {
     let report: Value =
         serde_json::from_str(&stress(&["--seed=44", "--runs=1", "--json"])).expect("a document");

@@ -55,4 +55,14 @@ impl Scenario {
     pub fn run(&self) -> Run {
         sim::ClusterSim::new(self).run_to_end()
     }
+
+    /// Like [`run`](Self::run), but also returns a hash of all datagrams, events and changes of the map, with their
+    /// times. Hashes are comparable only between builds with the same compiler.
+    #[must_use]
+    pub fn run_with_fingerprint(&self) -> (Run, u64) {
+        let mut sim = sim::ClusterSim::new(self);
+        sim.cluster.fingerprint.enable();
+        let run = sim.run_to_end();
+        (run, sim.cluster.fingerprint.finish())
+    }
 }

@@ -1,7 +1,7 @@
 //! `rumormill stress`: runs whole clusters under random or enumerated faults, in simulated time.
 
 use std::collections::BTreeMap;
-use std::num::{NonZeroU64, NonZeroUsize};
+use std::num::{NonZeroU64, NonZeroUsize, Wrapping};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, mpsc};
 use std::thread;
@@ -9,7 +9,7 @@ use std::thread;
 use anyhow::Result;
 use clap::Args;
 use rumormill::models::stress::unstable::{Bound, Style, with_driver};
-use rumormill::models::stress::{Coverage, Invariant, Scenario};
+use rumormill::models::stress::{Coverage, Invariant, Run, Scenario};
 use serde::Serialize;
 
 use super::Outcome;
@@ -41,6 +41,9 @@ pub(crate) struct Arguments {
     /// Drive the nodes in this style, whichever the seed draws. It keeps the run of a known seed.
     #[arg(long, hide = true, value_parser = style, conflicts_with = "faults")]
     driver: Option<Style>,
+    /// Add a hash of all datagrams and events to the JSON. A refactoring leaves it equal.
+    #[arg(long, hide = true, requires = "json")]
+    fingerprint: bool,
     /// How many seeds run at a time [default: the number of processors]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
@@ -84,6 +87,8 @@ struct Report {
     coverage: BTreeMap<&'static str, u64>,
     /// For each counter of `coverage`, the number of runs that have raised it.
     runs_with: BTreeMap<&'static str, u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fingerprint: Option<String>,
 }
 
 #[derive(Default)]
@@ -92,12 +97,14 @@ struct Sweep {
     coverage: Coverage,
     runs_with: BTreeMap<&'static str, u64>,
     failures: BTreeMap<u64, (Invariant, Scenario)>,
+    /// The sum of the runs' hashes, which does not depend on the order in which the runs end.
+    fingerprint: Wrapping<u64>,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
-    let Sweep { runs, coverage, runs_with, failures } = arguments.sweep();
+    let Sweep { runs, coverage, runs_with, failures, fingerprint } = arguments.sweep();
     let mut counterexample = Vec::new();
     let mut exhausted = None;
     let mut holds = failures.is_empty();
@@ -138,6 +145,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
         counterexample,
         coverage: coverage.counts().collect(),
         runs_with,
+        fingerprint: arguments.fingerprint.then(|| format!("{fingerprint:016x}")),
     })?;
     Ok(Outcome::of(holds))
 }
@@ -157,6 +165,10 @@ impl Arguments {
             Some(style) => with_driver(Scenario::draw(seed), style),
             None => Scenario::draw(seed),
         }
+    }
+
+    fn run(&self, scenario: &Scenario) -> (Run, u64) {
+        if self.fingerprint { scenario.run_with_fingerprint() } else { (scenario.run(), 0) }
     }
 
     /// The arguments that run one seed again.
@@ -181,14 +193,15 @@ impl Arguments {
             for results in std::iter::repeat_n(results, threads.min(self.runs.get() as usize)) {
                 scope.spawn(move || {
                     while let Some((number, scenario)) = next() {
-                        let run = scenario.run();
+                        let (run, fingerprint) = self.run(&scenario);
                         is_over.fetch_or(run.violation.is_some() && !self.keep_going, Relaxed);
-                        let _received = results.send((number, scenario, run));
+                        let _received = results.send((number, scenario, run, fingerprint));
                     }
                 });
             }
             let mut progress = Progress::begin();
-            for (number, scenario, run) in finished {
+            for (number, scenario, run, fingerprint) in finished {
+                sweep.fingerprint += fingerprint;
                 sweep.runs += 1;
                 sweep.coverage += &run.coverage;
                 for (name, times) in run.coverage.counts() {

@@ -14,6 +14,7 @@ pub(crate) mod cluster;
 mod disk;
 mod driver;
 mod events;
+mod fingerprint;
 mod knowledge;
 mod lifecycle;
 mod lingering;

@@ -13,6 +13,7 @@ use rumormill_core::keys::{Key, KeyRing};
 use super::audience::Audiences;
 use super::disk::Disk;
 use super::driver::Driver;
+use super::fingerprint::Fingerprint;
 use super::knowledge::Knowledge;
 use super::process::{Pid, Pids, Process, State};
 use crate::simulate::{EventQueue, Source};
@@ -30,6 +31,7 @@ pub(crate) struct Cluster<'a> {
     pub(super) source: Source,
     events: EventQueue<Due>,
     pub(crate) coverage: Counters,
+    pub(crate) fingerprint: Fingerprint,
 
     pub(crate) nodes: Vec<Node>,
     /// Every process that has ever started, indexed by `Pid`.
@@ -96,6 +98,7 @@ impl<'a> Cluster<'a> {
             source,
             events: EventQueue::new(),
             coverage: Counters::default(),
+            fingerprint: Fingerprint::default(),
             nodes: (0..scenario.nodes).map(node).collect(),
             processes: Vec::new(),
             pids: BTreeMap::new(),

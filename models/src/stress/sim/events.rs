@@ -25,6 +25,7 @@ pub(super) fn handle(
     pid: Pid,
 ) -> Verdict {
     while let Some(event) = cluster.driver(pid).next_event() {
+        cluster.fingerprint.add_event(cluster.now, pid, &event);
         oracles.membership.check_event(cluster, pid, &event)?;
         match &event {
             Event::Message { from, sequence, payload, .. } => {

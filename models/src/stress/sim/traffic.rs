@@ -46,6 +46,7 @@ impl ClusterSim<'_> {
 
     fn send(&mut self, pid: Pid, Outgoing { to, bytes, dont_fragment, is_data }: Outgoing) {
         let Self { cluster, network, oracles, datagrams, addresses, .. } = self;
+        cluster.fingerprint.add_datagram(cluster.now, pid, (to, &bytes));
         if let Some(nat) = &mut cluster.processes[pid].nat {
             nat.open.insert(to);
         }

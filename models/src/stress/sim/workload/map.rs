@@ -127,7 +127,10 @@ fn read_watch(cluster: &mut Cluster<'_>, oracle: &mut MapOracle, pid: Pid) -> Ve
     let watch = cluster.processes[pid].map.watch;
     while let Some(output) = cluster.driver(pid).next_of_map(watch) {
         match output {
-            MapOutput::Change(change) => oracle.check_change(cluster, pid, change)?,
+            MapOutput::Change(change) => {
+                cluster.fingerprint.add_event(cluster.now, pid, &change);
+                oracle.check_change(cluster, pid, change)?
+            }
             MapOutput::Commit(it) => disk::begin_commit(cluster, pid, it, oracle.shown(pid)),
         }
     }
