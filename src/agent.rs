@@ -19,32 +19,17 @@
 //! Both run as tasks of the current runtime until the node stops, even if their handles are dropped. They do not keep
 //! the node running, and take no events away from the application.
 //!
-//! An application with an HTTP server of its own can serve the text of [`render_metrics`] instead.
+//! An application with an HTTP server of its own can serve the text of [`render_metrics`] instead, which needs only the
+//! feature `metrics`.
 
-#[cfg(unix)]
-mod control;
-#[doc(hidden)]
-pub mod handlers;
-mod http;
-mod prediction;
-#[doc(hidden)]
-pub mod protocol;
-mod service;
-
-#[cfg(all(unix, feature = "tls"))]
-pub use control::serve_control_socket_with_https;
-#[cfg(unix)]
-#[doc(hidden)]
-pub use control::socket::{connect_control_socket, local_nodes};
-#[cfg(unix)]
-pub use control::{
-    ControlSocket, serve_control_socket, serve_control_socket_in, socket::SocketError,
+#[cfg(all(unix, feature = "agent", feature = "tls"))]
+pub use rumormill_agent::serve_control_socket_with_https;
+#[cfg(all(unix, feature = "agent"))]
+pub use rumormill_agent::{
+    ControlSocket, SocketError, serve_control_socket, serve_control_socket_in,
 };
-pub use http::metrics::{METRICS_CONTENT_TYPE, render_metrics};
-pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_http};
-pub use http::tokens::{InvalidToken, Token, Tokens};
-#[doc(hidden)]
-pub use service::DROPPED_LOG_LINES;
-#[cfg(unix)]
-#[doc(hidden)]
-pub use service::slots::descriptors::{raise_descriptor_limit, reserve_descriptors};
+#[cfg(feature = "agent")]
+pub use rumormill_agent::{
+    HttpError, HttpListener, HttpOptions, HttpServer, InvalidToken, Token, Tokens, serve_http,
+};
+pub use rumormill_agent::{METRICS_CONTENT_TYPE, render_metrics};

@@ -12,9 +12,8 @@
 //! | write a protocol, check it and host it | [`Protocol`] | none; `models` to check it |
 //!
 //! Applications mostly need the module [`cluster`], with types such as [`cluster::Event`] and
-//! [`cluster::Config`]. Most other items are for the authors of protocols. When you depend on this
-//! crate, set `default-features = false`. The default [features](#features) build the whole
-//! `rumormill` command.
+//! [`cluster::Config`]. Most other items are for the authors of protocols. The command `rumormill`
+//! is the package `rumormill-cli`.
 //!
 //! # Join a cluster with tokio
 //!
@@ -146,8 +145,8 @@
 //!
 //! # Built-in protocols
 //!
-//! `Cluster`, `Endpoint` and `rumormill run` are three interfaces to the same node. The module
-//! [`protocols`] contains that node's state machines, each documented with pseudo-code. By default,
+//! `Cluster`, `Endpoint` and `rumormill run` are three interfaces to the same node. The crate
+//! [`rumormill_protocols`] has that node's state machines, each documented with pseudo-code. By default,
 //! a node knows all members. In very large clusters it can keep a *partial view* of a few
 //! neighbours instead.
 //!
@@ -167,47 +166,104 @@
 //!
 //! # Features
 //!
-//! A library depends on this crate with `default-features = false`, and selects what it needs. Without any feature, the
-//! crate re-exports [`rumormill_core`], and is `no_std` with `alloc`.
+//! The default feature is `node`. Without any feature, the crate is `no_std` with `alloc`.
 //!
 //! | feature | adds |
 //! |---|---|
 //! | `encryption` | keys for `Endpoint`, also in `no_std` |
-//! | `node` | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
+//! | `node` (default) | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
 //! | `tls` | `node`, and the module `cluster::tls`: mutual TLS; with `agent`, HTTPS |
 //! | `srv` | `node`, and seeds from DNS SRV records |
-//! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
+//! | `search` | `node`, and the catalogues `Memory` and `Files`, from which a node answers searches |
+//! | `metrics` | `node`, and `agent::render_metrics`: the node's metrics for Prometheus |
+//! | `agent` | `metrics`, and the rest of the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
-//! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol; with `cli`, its subcommand |
+//! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol |
 //! | `suites` | `models`, and the module `suites`: the properties and seeded bugs of the built-in protocols |
-//! | `cli` | the `rumormill` command with the subcommands that run and operate nodes |
-//! | `command` (default) | all subcommands, and all of the above except `srv` |
 //!
 #![cfg_attr(not(feature = "node"), doc = "[`Cluster`]: #features")]
-#![cfg_attr(not(feature = "agent"), no_std)]
+#![no_std]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 
-#[cfg(feature = "agent")]
+#[cfg(feature = "metrics")]
 pub mod agent;
-
-pub use rumormill_core::*;
-
+pub mod cluster;
 #[cfg(feature = "models")]
-#[doc(inline)]
-pub use rumormill_models as models;
+pub mod models;
+#[cfg(feature = "node")]
+pub mod node;
+pub mod protocols;
+
+pub use rumormill_contract::util::seen;
+pub use rumormill_contract::{
+    Bias, CallId, Callable, Change, Context, Durable, Effect, Effects, Epoch, Event, FromRng,
+    MAX_FANOUT, Neighborhood, Never, Node, NotAdded, Peer, Peers, Pending, Protocol, Randomness,
+    Route, SocketPeer, Ticks, Wiring, as_set, stack, wire_by_serde,
+};
+pub use rumormill_contract::{bytes, rand, reach, rumor};
+pub use rumormill_protocols::keys;
+#[cfg(feature = "node")]
+pub use rumormill_tokio::Cluster;
+
+/// Analytical models of gossip: how fast and how far a rumor spreads, and what a confirmation costs.
+pub mod analysis {
+    pub use rumormill_protocols::analysis::{
+        Group, Number, Reached, Refused, Targets, delivery, infect_and_die, lockstep, logistic,
+        reach,
+    };
+}
+
+/// Runs one machine on datagrams and deadlines, without I/O.
+///
+/// Only a protocol that manages its own view needs a [`Driver`](driver::Driver). An [`Endpoint`](cluster::Endpoint)
+/// hosts all others.
+pub mod driver {
+    pub use rumormill_protocols::driver::{
+        Counters, Driver, DriverConfig, DriverError, Dropped, Incoming, Loss, Mismatch, Outgoing,
+        Recording, Refusals, SendFailure, SendFailures, Transmit, Work,
+    };
+}
+
+/// What the authors of a [`Protocol`] need only now and then.
+pub mod protocol {
+    pub use rumormill_contract::{
+        Draw, Encoded, NotAProbability, Outbox, Positions, Recorder, RouteIn, Script,
+    };
+}
+
+/// Protocols that are composed of several layers with [`stack!`].
+pub mod stacks {
+    pub use rumormill_protocols::stacks::{delivery, neighbors};
+}
+
+/// The names of topics, queries and gauges, and the patterns that match them.
+pub mod subject {
+    pub use rumormill_contract::subject::{InvalidSubject, Pattern, Subject};
+}
+
+/// The properties and the seeded bugs of the built-in protocols, as `rumormill check` runs them.
 #[cfg(feature = "suites")]
-#[doc(inline)]
-pub use rumormill_suites as suites;
-#[cfg(feature = "node")]
-pub use rumormill_tokio::{self as node, Cluster};
+pub mod suites {
+    pub use rumormill_suites::{Report, Suite, SuiteError, catalogue};
+}
 
-// With the `node` feature, this re-export shadows the core's `cluster` module. It contains all of
-// the core's items, plus the async API. `auto_cfg` is off so that the docs do not mark the core's
-// items as requiring that feature.
-#[cfg(feature = "node")]
-#[cfg_attr(docsrs, doc(auto_cfg = false))]
-pub use rumormill_tokio::cluster;
+/// Replays recorded runs. [`rumormill_contract::trace`] describes the format.
+pub mod trace {
+    pub use rumormill_contract::trace::{
+        Difference, ReplayError, Replayed, SectionError, Title, replay, replay_protocol,
+    };
+}
 
-#[cfg(all(doctest, feature = "command"))]
+/// Encodes messages for datagrams. [`rumormill_contract::wire`] describes the format.
+///
+/// For most messages, [`wire_by_serde!`] implements [`Wire`](wire::Wire).
+pub mod wire {
+    pub use rumormill_contract::wire::{
+        DEFAULT_MAX_DATAGRAM, Header, Label, LabelTooLong, Malformed, Reader, Wire, Writer,
+        decode_frame, encode_frame,
+    };
+}
+
+#[cfg(all(doctest, feature = "agent", feature = "stress"))]
 mod doctests;

@@ -15,8 +15,12 @@ mod specification;
 use std::error::Error;
 use std::fs;
 
-use rumormill_core::{CallId, Callable, Context, Durable, Peer, Protocol, Ticks, wire_by_serde};
-use rumormill_models::{self as models, ClusterCheck, ModelPeer};
+use rumormill_contract::{
+    CallId, Callable, Context, Durable, Peer, Protocol, Ticks, wire_by_serde,
+};
+use rumormill_engine::ModelPeer;
+use rumormill_models as models;
+use rumormill_models::ClusterCheck;
 
 use self::register::Operation::{Read, Write};
 use self::register::Register;

@@ -6,11 +6,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use rumormill_core::bytes::{Bytes, BytesMut};
-use rumormill_core::wire::{
+use rumormill_contract::bytes::{Bytes, BytesMut};
+use rumormill_contract::wire::{
     Header, Label, Malformed, Reader, Wire, Writer, decode_frame, encode_frame,
 };
-use rumormill_core::{Context, Epoch, Neighborhood, Never, Node, Peer, Protocol, SocketPeer};
+use rumormill_contract::{Context, Epoch, Neighborhood, Never, Node, Peer, Protocol, SocketPeer};
 use rumormill_tokio::driver::{Bound, Config, Handle};
 use rumormill_tokio::{Key, KeyRing};
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
 use rumormill_tokio::cluster::Cluster;
 use rumormill_tokio::cluster::placement::{Call, Options, ShardState};
 use rumormill_tokio::cluster::queries::HandlerError;

@@ -8,8 +8,8 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::{Endpoint, Output};
-use rumormill_core::{Epoch, SocketPeer};
 use rumormill_tokio::cluster::Cluster;
 use rumormill_tokio::cluster::hosting::ProtocolHandle;
 use tokio::runtime::Runtime;

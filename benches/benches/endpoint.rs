@@ -12,14 +12,14 @@ use criterion::{Bencher, Criterion, Throughput, criterion_group, criterion_main}
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 use rumormill_benches::Identity;
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
+use rumormill_core::cluster::config::layers::standard_stack;
 use rumormill_core::cluster::{self, Config, Endpoint};
-use rumormill_core::keys::{Key, KeyRing};
-use rumormill_core::protocols::streams::Notice::Delivered;
-use rumormill_core::stacks::delivery::Notice::Broadcast;
-use rumormill_core::stacks::standard::{Message, Notice, Request, Standard};
-use rumormill_core::unstable::stack::standard_stack;
-use rumormill_core::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
+use rumormill_protocols::keys::{Key, KeyRing};
+use rumormill_protocols::protocols::streams::Notice::Delivered;
+use rumormill_protocols::stacks::delivery::Notice::Broadcast;
+use rumormill_protocols::stacks::standard::{Message, Notice, Request, Standard};
 
 type Machine = Standard<SocketPeer>;
 

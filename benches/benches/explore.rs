@@ -2,15 +2,15 @@
 //! until all nodes are informed, without anonymous senders.
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use rumormill_core::Ticks;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_contract::Ticks;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::util::seen::Memory;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Exploration, Limits, explore};
+use rumormill_engine::world::{Scheduler, Setting, Witness, World, group};
+use rumormill_protocols::protocols::periodic_gossip::{
     Interest, Mode, PeriodicGossip, Request, Settings,
 };
-use rumormill_core::seen::Memory;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Exploration, Limits, explore};
-use rumormill_models::world::{Scheduler, Setting, Witness, World, group};
 
 const NODES: u8 = 6;
 

@@ -3,7 +3,7 @@
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use rumormill_benches::gossip;
-use rumormill_core::protocols::periodic_gossip::Mode;
+use rumormill_protocols::protocols::periodic_gossip::Mode;
 
 const PAYLOAD: usize = 64;
 

@@ -6,8 +6,8 @@ use criterion::{
     BenchmarkGroup, Criterion, criterion_group, criterion_main, measurement::WallTime,
 };
 use rumormill_benches::{BATCH, Identity, Station, bare};
-use rumormill_core::rumor::Notice;
-use rumormill_core::{Event, Protocol};
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::{Event, Protocol};
 
 const PAYLOADS: [usize; 2] = [64, 1024];
 

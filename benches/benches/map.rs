@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use rumormill_benches::Identity;
-use rumormill_core::SocketPeer;
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::Endpoint;
 use rumormill_core::cluster::map::Write;
 

@@ -4,10 +4,10 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::topics::Delivery;
-use rumormill_core::keys::Key;
+use rumormill_protocols::keys::Key;
 use rumormill_tokio::cluster::Cluster;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;

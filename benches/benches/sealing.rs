@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
-use rumormill_core::SocketPeer;
-use rumormill_core::driver::session::{Opened, Sessions};
-use rumormill_core::keys::{Key, KeyRing};
-use rumormill_core::wire::Label;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::Label;
+use rumormill_protocols::driver::session::{Opened, Sessions};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 /// A node and its address.
 struct SessionEnd(Sessions, SocketAddr);

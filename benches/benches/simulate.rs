@@ -2,11 +2,11 @@
 //! one step of a node.
 
 use criterion::{BatchSize, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
-use rumormill_core::seen::Memory;
-use rumormill_core::{Bias, Neighborhood, Node, Ticks};
-use rumormill_models::simulate::{Clock, Latency, Loss, PER_TICK, Setting, Simulation};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Neighborhood, Node, Ticks};
+use rumormill_engine::simulate::{Clock, Latency, Loss, PER_TICK, Setting, Simulation};
+use rumormill_protocols::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
 
 /// The mean latency, in thousandths of a tick.
 const LATENCY: u64 = 100 * PER_TICK;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use rumormill_benches::{BATCH, FANOUT, Relay};
-use rumormill_core::protocols::streams::Timer;
+use rumormill_protocols::protocols::streams::Timer;
 
 fn batch(relay: &mut Relay) -> Duration {
     let (segments, start) = (relay.segments(BATCH), Instant::now());

@@ -7,8 +7,8 @@ mod push;
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use rumormill_core::{Neighborhood, Node, Ticks};
-use rumormill_models::simulate::{Clock, PER_TICK, Setting, Simulation};
+use rumormill_contract::{Neighborhood, Node, Ticks};
+use rumormill_engine::simulate::{Clock, PER_TICK, Setting, Simulation};
 
 use self::push::{PERIOD, Push, push};
 

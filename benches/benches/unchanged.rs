@@ -7,8 +7,8 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
+use rumormill_contract::{CallId, Callable, Context, Durable, Epoch, Never, Protocol, SocketPeer};
 use rumormill_core::cluster::{Endpoint, Output};
-use rumormill_core::{CallId, Callable, Context, Durable, Epoch, Never, Protocol, SocketPeer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -3,11 +3,11 @@
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main};
 use rumormill_benches::Arrivals;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip;
-use rumormill_core::rumor::Rumor;
-use rumormill_core::wire::{Header, Label, Wire, decode_frame, encode_frame};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Rumor;
+use rumormill_contract::wire::{Header, Label, Wire, decode_frame, encode_frame};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::protocols::periodic_gossip;
 
 fn wire(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("wire");

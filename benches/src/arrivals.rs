@@ -3,10 +3,10 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::Epoch;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::rumor::{Id, Rumor};
-use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
+use rumormill_contract::Epoch;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{Id, Rumor};
+use rumormill_contract::wire::{Header, Label, decode_frame, encode_frame};
 
 use crate::{Identity, NEIGHBORS, ORIGINS};
 

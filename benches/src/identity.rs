@@ -1,6 +1,6 @@
 //! Numbered peers, so that a benchmark can run with integers or with socket addresses.
 
-use rumormill_core::{Epoch, Peer, SocketPeer};
+use rumormill_contract::{Epoch, Peer, SocketPeer};
 
 /// A peer type that can be constructed from a number.
 pub trait Identity: Peer {

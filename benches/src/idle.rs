@@ -6,7 +6,7 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::{Config, Endpoint, Output};
 

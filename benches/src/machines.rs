@@ -1,9 +1,9 @@
 //! The broadcast protocols that the microbenchmarks measure, with their settings.
 
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::seen::Memory;
-use rumormill_core::{SocketPeer, Ticks};
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{SocketPeer, Ticks};
+use rumormill_protocols::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 
 use crate::{FANOUT, Identity, ORIGINS, Station};
 
@@ -52,8 +52,8 @@ fn flood() -> renyi_erdos::Settings {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_core::rumor::Notice;
-    use rumormill_core::{Bias, Protocol};
+    use rumormill_contract::rumor::Notice;
+    use rumormill_contract::{Bias, Protocol};
 
     use super::*;
     use crate::{BATCH, Tally};

@@ -7,13 +7,14 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Effect, Effects, Event, FromRng, Node, SocketPeer};
 use rumormill_core::cluster::Config;
-use rumormill_core::protocols::streams::{self, Content, Part, append};
-use rumormill_core::stacks::delivery;
-use rumormill_core::stacks::standard::{Message, Standard, Timer};
-use rumormill_core::unstable::stack::standard_stack;
-use rumormill_core::{Effect, Effects, Event, FromRng, Node, SocketPeer};
+use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_core::cluster::config::layers::standard_stack;
+use rumormill_protocols::protocols::streams::{self, Content, Part, append};
+use rumormill_protocols::stacks::delivery;
+use rumormill_protocols::stacks::standard::{Message, Standard, Timer};
 
 use crate::{FANOUT, Identity};
 

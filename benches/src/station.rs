@@ -4,8 +4,8 @@ use std::hint::black_box;
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::rumor::{Notice, Rumor};
-use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Protocol};
+use rumormill_contract::rumor::{Notice, Rumor};
+use rumormill_contract::{Effect, Effects, Event, FromRng, Neighborhood, Node, Protocol};
 
 use crate::{Arrivals, Identity};
 

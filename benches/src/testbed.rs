@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::SocketPeer;
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::reach::Outcome;
+use rumormill_contract::wire::{Label, decode_frame};
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
 use rumormill_core::cluster::reachability::Reachability;
 use rumormill_core::cluster::{Config, Endpoint, Event, Requirement, Warning, topics};
-use rumormill_core::reach::Outcome;
-use rumormill_core::stacks::standard;
-use rumormill_core::wire::{Label, decode_frame};
+use rumormill_protocols::stacks::standard;
 
 use crate::Identity;
 use crate::cubic::Fate;

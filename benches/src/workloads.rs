@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::Config;
 
 use crate::testbed::{Bottleneck, Testbed};

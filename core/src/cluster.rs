@@ -2,7 +2,7 @@
 //!
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
 //! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`], [`gauges`] and [`placement`], over
-//! the same sessions as a [`Driver`](crate::driver::Driver). A [`Config`] configures it, and
+//! the same sessions as a [`Driver`](rumormill_protocols::driver::Driver). A [`Config`] configures it, and
 //! it reports flat [`Event`]s. It can [host](hosting) protocols of the application, too.
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
@@ -15,12 +15,12 @@
 // - The *list* is the member list, or the membership protocol that keeps it.
 // - A *review* is the housekeeping that runs once per probe interval.
 
-pub(crate) mod builder;
-pub(crate) mod config;
+pub mod builder;
+pub mod config;
 mod confirm;
 mod context;
-pub(crate) mod endpoint;
-pub(crate) mod event;
+pub mod endpoint;
+pub mod event;
 mod lifecycle;
 mod member;
 mod metrics;
@@ -31,14 +31,15 @@ mod services;
 mod turnover;
 mod view;
 
-pub use crate::driver::session::{Encryption, ForwardSecrecy};
-pub use crate::reach::{Outcome, Uncertainty};
-pub use crate::transport::path::PathStats;
-pub use crate::util::histogram::Histogram;
 pub use builder::{EndpointBuilder, StartError};
+pub use rumormill_contract::reach::{Outcome, Uncertainty};
+pub use rumormill_contract::util::histogram::Histogram;
+pub use rumormill_protocols::driver::session::{Encryption, ForwardSecrecy};
+
+pub use crate::transport::path::PathStats;
 #[doc(hidden)]
 pub use config::Limits;
-pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset, Scheduler};
+pub use config::{Config, ConfigError, MAX_MESSAGE, OverlayConfig, Preset, Scheduler};
 pub use endpoint::{Endpoint, Output};
 #[doc(hidden)]
 pub use event::queue::EventQueue;
@@ -55,12 +56,12 @@ pub use services::size::{Aggregate, Size};
 pub use services::unflushed::{LeaveError, Unflushed};
 pub use services::{gauges, hosting, map, placement, queries, reachability, topics};
 
-use crate::protocols::reach;
-use crate::stacks::delivery;
-use crate::stacks::standard::{self, Standard};
-use crate::{Node, SocketPeer};
+use rumormill_contract::{Node, SocketPeer};
+use rumormill_protocols::protocols::reach;
+use rumormill_protocols::stacks::delivery;
+use rumormill_protocols::stacks::standard::{self, Standard};
 
-/// The name of the node's machine in a [trace](crate::trace::Title).
+/// The name of the node's machine in a [trace](rumormill_contract::trace::Title).
 pub const MACHINE: &str = "socket/standard";
 
 type Machine = Node<SocketPeer, Standard<SocketPeer>>;

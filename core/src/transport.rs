@@ -52,20 +52,22 @@ use core::time::Duration;
 use bytes::{Buf, Bytes};
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget::MemoryBudget;
+use rumormill_contract::wire::{
+    DEFAULT_MAX_DATAGRAM, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire,
+};
+use rumormill_protocols::driver::Datagrams;
+use rumormill_protocols::protocols::membership::Kind;
+use rumormill_protocols::protocols::path::Head;
+use rumormill_protocols::protocols::streams::{self, ANY};
+use rumormill_protocols::stacks::{delivery, provider, standard};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, PathFrame, Receipt};
 use self::path::{Bulk, Class, FRAGMENT, Fragment, LARGEST, Lane, MtuMessage, Packet};
 use self::probes::Probes;
 use self::run::Run;
 use self::table::Paths;
-use crate::SocketPeer;
-use crate::driver::Datagrams;
-use crate::protocols::membership::Kind;
-use crate::protocols::path::Head;
-use crate::protocols::streams::{self, ANY};
-use crate::stacks::{delivery, provider, standard};
-use crate::util::budget::MemoryBudget;
-use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
 
 /// The paths should be *flushed*, turning their queued data into datagrams, once this many
 /// broadcast messages have been queued. That is about enough to fill the transmit queue.

@@ -1,7 +1,7 @@
 # A sweep in 16 shards as an indexed Job. It needs a ReadWriteMany volume, and an image with the simulator,
 # which the agent's image lacks. Build that image in the root of the project:
 #
-#   podman build --file deploy/Containerfile --build-arg FEATURES=command --tag rumormill-sweep:0.2.0 .
+#   podman build --file deploy/Containerfile --build-arg FEATURES=checker --tag rumormill-sweep:0.2.0 .
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -3,8 +3,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::unstable::path::{Data, Packet, ReceiveBuffer};
-use rumormill_core::wire::{Label, VERSION, decode_frame};
+use rumormill_contract::wire::{Label, VERSION, decode_frame};
+use rumormill_protocols::protocols::path::{Data, Packet, ReceiveBuffer};
 
 fuzz_target!(|packets: Vec<(bool, &[u8])>| {
     let (mut buffer, mut received, mut delivered) = (ReceiveBuffer::default(), 0, 0);

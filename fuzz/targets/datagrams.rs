@@ -5,9 +5,9 @@
 use std::net::SocketAddr;
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::SocketPeer;
-use rumormill_core::driver::session::{Opened, Sessions};
-use rumormill_core::wire::{Label, VERSION};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::{Label, VERSION};
+use rumormill_protocols::driver::session::{Opened, Sessions};
 
 fuzz_target!(|input: &[u8]| {
     let keys = "01".repeat(32).parse().expect("a key");

@@ -3,13 +3,14 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::SocketPeer;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::{gauges, map, periodic_gossip, queries, topics};
-use rumormill_core::rumor::Rumor;
-use rumormill_core::stacks::{overlay, size_estimator, standard};
-use rumormill_core::unstable::{handover, path};
-use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Rumor;
+use rumormill_contract::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
+use rumormill_protocols::protocols::{
+    gauges, handover, map, path, periodic_gossip, queries, topics,
+};
+use rumormill_protocols::stacks::{overlay, size_estimator, standard};
 
 fn check<M: Wire + PartialEq + std::fmt::Debug>(datagram: &Bytes) {
     let Ok((header, message)) = decode_frame::<M>(&Label::default(), datagram) else { return };

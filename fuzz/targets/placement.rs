@@ -14,9 +14,11 @@ mod wire;
 
 use libfuzzer_sys::fuzz_target;
 use options::Tag;
+use rumormill_contract::{rumor, subject};
+use rumormill_core::cluster;
 use rumormill_core::cluster::placement::{MAX_SHARDS, PlacementError, Shard};
 use rumormill_core::cluster::queries::CallError;
-use rumormill_core::{cluster, protocols, rumor, subject};
+use rumormill_protocols::protocols;
 
 fuzz_target!(|bytes: &[u8]| {
     if let Some((key, payload)) = wire::read_call(&bytes.to_vec().into()) {

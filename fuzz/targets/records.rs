@@ -7,8 +7,8 @@ mod ledger;
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::Endpoint;
-use rumormill_core::{Epoch, SocketPeer};
 
 fuzz_target!(|record: &[u8]| {
     let id = SocketPeer::new(([192, 0, 2, 1], 7101).into(), Epoch(1));

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
-use rumormill::agent::protocol::request::{Payload, Request};
 use rumormill::cluster::MAX_MESSAGE;
+use rumormill_agent::protocol::request::{Payload, Request};
 
 fn read(line: &[u8]) {
     let Ok(Request::Send(payload)) = serde_json::from_slice(line) else { return };

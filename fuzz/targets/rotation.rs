@@ -2,8 +2,8 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::driver::rewrite_key_frame as rewrite;
-use rumormill_core::wire::VERSION;
+use rumormill_contract::wire::VERSION;
+use rumormill_protocols::driver::rewrite_key_frame as rewrite;
 
 fuzz_target!(|rest: &[u8]| {
     // The header of a frame without a label.

@@ -3,7 +3,7 @@
 
 #[cfg(target_os = "linux")]
 #[expect(dead_code, reason = "only the parser is fuzzed")]
-#[path = "../../src/agent/http/client/tcp_info.rs"]
+#[path = "../../cli/agent/src/http/client/tcp_info.rs"]
 mod tcp_info;
 
 libfuzzer_sys::fuzz_target!(|response: &[u8]| {

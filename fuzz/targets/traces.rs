@@ -2,9 +2,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use rumormill_core::SocketPeer;
-use rumormill_core::stacks::standard::Standard;
-use rumormill_core::trace::{Title, replay};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::trace::{Title, replay};
+use rumormill_protocols::stacks::standard::Standard;
 
 fuzz_target!(|trace: &[u8]| {
     let _title = Title::read(trace);

@@ -1,13 +1,13 @@
 //! Search catalogues: the titles that other nodes can find on this one.
 //!
-//! The [`search`](rumormill_core::protocols::search) protocol reports each incoming query as a
+//! The [`search`](rumormill_protocols::protocols::search) protocol reports each incoming query as a
 //! `Notice`, and the application passes its results back as a `Request`. A [`QueryResponder`] plays
-//! the application's part: it looks the query up in a [`Catalogue`], and keeps counters. There are
-//! two catalogues: [`Memory`] holds a list of titles, and [`Files`] holds the file names below a
+//! the application's part: it looks the query up in a [`Catalogue`], and keeps counters. The
+//! feature `search` adds two catalogues: [`Memory`] holds a list of titles, and [`Files`] holds the file names below a
 //! directory.
 //!
 //! ```
-//! # mod rumormill { pub use rumormill_core::*; pub use rumormill_tokio as node; }
+//! # mod rumormill { pub use {rumormill_contract::*, rumormill_protocols::*, rumormill_tokio as node}; }
 //! use rumormill::bytes::Bytes;
 //! use rumormill::node::catalogue::{QueryResponder, Memory};
 //! use rumormill::protocols::search::{Notice, Request};
@@ -28,24 +28,31 @@
 //! notifications, which differ between platforms and can miss events. It does not follow symbolic
 //! links, which could share files outside the directory by accident.
 
+#[cfg(feature = "search")]
 mod files;
+#[cfg(feature = "search")]
 mod memory;
 mod responder;
+#[cfg(feature = "search")]
 mod scan;
+#[cfg(feature = "search")]
 mod words;
 
 use bytes::Bytes;
 
+#[cfg(feature = "search")]
 pub use files::{Files, Limits, OpenError};
+#[cfg(feature = "search")]
 pub use memory::{LeftOut, MAX_TITLES, Memory};
 pub use responder::{QueryCounters, QueryResponder, RefusedQueries};
+#[cfg(feature = "search")]
 pub use words::Words;
 
 /// A searchable set of titles, from which a node answers queries.
 pub trait Catalogue: Send + Sync {
     /// Returns the titles that match the query, in any order: at most
-    /// [`MAX_RESULTS`](rumormill_core::protocols::search::MAX_RESULTS) results of at most
-    /// [`MAX_RESULT`](rumormill_core::protocols::search::MAX_RESULT) bytes each. The state machine drops results beyond
+    /// [`MAX_RESULTS`](rumormill_protocols::protocols::search::MAX_RESULTS) results of at most
+    /// [`MAX_RESULT`](rumormill_protocols::protocols::search::MAX_RESULT) bytes each. The state machine drops results beyond
     /// these limits and reports them by a notice.
     ///
     /// Any host can send any number of queries with any content. So this function should be quick, and read no
@@ -54,6 +61,15 @@ pub trait Catalogue: Send + Sync {
     /// # Errors
     /// When the query is invalid.
     fn find(&self, query: &[u8]) -> Result<Found, QueryError>;
+}
+
+/// The catalogue of a node that offers no titles.
+pub(crate) struct Empty;
+
+impl Catalogue for Empty {
+    fn find(&self, _query: &[u8]) -> Result<Found, QueryError> {
+        Ok(Found::default())
+    }
 }
 
 /// The titles that match a query.

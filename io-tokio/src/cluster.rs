@@ -1,28 +1,5 @@
-//! A cluster node for applications on tokio, or on [any other executor](ClusterBuilder::dedicated_thread).
-//!
-//! [`Cluster`] runs an [`Endpoint`] over [UDP or TCP](Transport), or on an [in-memory network](MemoryNetwork). It adds only
-//! I/O: sockets, DNS, the key file and the data directory.
-//!
-//! When used through the `rumormill` crate, `Cluster`, its related types and `MemoryNetwork` need
-//! the feature `node`. `Endpoint` and its argument and result types are always available.
-//!
-//! ```no_run
-//! # use rumormill_tokio as rumormill;
-//! use rumormill::cluster::{Cluster, Event, Recipients};
-//!
-//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let cluster = Cluster::builder().name("web-1").key_file("group.key").seed("seed.example:7101").join().await?;
-//! let mut events = cluster.events();
-//! let outcome = cluster.send("invalidate cache v42").confirmed_by(Recipients::tag("role", "db")).await?;
-//! println!("{}", outcome.reach());
-//! while let Some(event) = events.next().await {
-//!     if let Event::Message { from, payload, .. } = event {
-//!         println!("{}: {payload:?}", from.name());
-//!     }
-//! }
-//! # Ok(())
-//! # }
-//! ```
+//! A cluster node for applications on tokio: [`Cluster`] adds sockets, DNS, the key file and the data directory to an
+//! [`Endpoint`].
 
 mod builder;
 #[cfg(feature = "tls")]
@@ -59,7 +36,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 
 pub use self::resolver::SeedProblem;
 pub use crate::net::addresses::AddressError;
@@ -72,7 +49,14 @@ pub use builder::ClusterBuilder;
 pub use events::Events;
 pub use join_error::JoinError;
 pub use keys::RotateKey;
-pub use rumormill_core::cluster::*;
+pub use rumormill_core::cluster::{
+    Aggregate, All, Config, ConfigError, ConfirmationCounts, Encryption, Endpoint, EndpointBuilder,
+    Event, EventQueue, ForgetError, ForgetRule, ForwardSecrecy, Histogram, Hit, KeyList, KeyUsage,
+    LeaveError, Limits, Links, MACHINE, MAX_MESSAGE, Member, MemberState, Metrics, NextKey,
+    NotReady, Outcome, Output, OverlayConfig, PathStats, Preset, RecentMessage, Recipients,
+    Requirement, RotateOptions, Rotation, RotationError, Scheduler, SearchId, SendError,
+    ServiceError, Size, Stale, StartError, Uncertainty, Unconfirmed, Unflushed, Warning, tag,
+};
 pub use search::Search;
 pub use sending::{ConfirmedSend, Unsent};
 use shared::Shared;
@@ -432,7 +416,7 @@ impl Cluster {
     }
 
     /// Ends the [recording](ClusterBuilder::record), and returns a trace for `rumormill replay` and
-    /// [`replay_protocol`](rumormill_core::trace::replay_protocol). It contains messages and the map in plain text, and no key.
+    /// [`replay_protocol`](rumormill_contract::trace::replay_protocol). It contains messages and the map in plain text, and no key.
     #[must_use]
     pub fn take_trace(&self) -> Option<Vec<u8>> {
         self.shared.lock().endpoint.take_trace()

@@ -4,7 +4,7 @@
 //! protocols. Only a protocol that manages its own view, such as a membership protocol, needs this
 //! driver.
 //!
-//! [`spawn`] takes a [`Config`], runs the sans-IO [`Driver`](rumormill_core::driver::Driver) in a
+//! [`spawn`] takes a [`Config`], runs the sans-IO [`Driver`](rumormill_protocols::driver::Driver) in a
 //! task, and returns a [`Handle`]. To encrypt the traffic, start with [`Bound`] instead.
 
 mod config;
@@ -13,8 +13,7 @@ mod notice_queue;
 mod spawn;
 mod task;
 
-pub use rumormill_core::driver::{Counters, Loss, Recording};
-
 pub use config::Config;
 pub use handle::{Aborted, Finished, Handle, Notices, RequestError, Stopped};
+pub use rumormill_protocols::driver::{Counters, Loss, Recording};
 pub use spawn::{Bound, spawn};

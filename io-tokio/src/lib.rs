@@ -1,6 +1,7 @@
 //! Runs a rumormill node on tokio. Applications use [`Cluster`], and the types in [`cluster`].
 //!
-//! With its feature `node`, the crate `rumormill` re-exports both, and this crate as `rumormill::node`.
+//! This crate holds the node's I/O: sockets, DNS, key files and the disk. It depends on `rumormill-core` and the crates
+//! below it. Programs use it through the crate `rumormill`, as `rumormill::cluster` and `rumormill::node`.
 //!
 //! # Joining a cluster
 //!
@@ -26,7 +27,7 @@
 //!
 //! # Running your own protocol
 //!
-//! Give your [`Protocol`](rumormill_core::Protocol) to [`ClusterBuilder::protocol`](cluster::ClusterBuilder::protocol). The
+//! Give your [`Protocol`](rumormill_contract::Protocol) to [`ClusterBuilder::protocol`](cluster::ClusterBuilder::protocol). The
 //! node then provides its neighbours, encryption and retransmission; [`cluster::hosting`] has an example.
 //!
 //! Only a protocol that manages its own view, such as a membership protocol, needs the low-level [`driver`].
@@ -45,18 +46,12 @@ mod system;
 mod text;
 
 pub use cluster::Cluster;
-pub use net::bind::SpawnError;
+pub use log::warn_of_missing_key;
+pub use net::bind::{SpawnError, is_on_network};
 pub use sent::Sent;
 pub use storage::keys::{
     Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
     read_key_file, write_key_file,
 };
 pub use system::epoch_now;
-
-// Helpers of the command `rumormill`.
-#[doc(hidden)]
-pub use self::{
-    log::warn_of_missing_key,
-    net::bind::is_on_network,
-    text::{NotText, TextDecoder, decode_text},
-};
+pub use text::{NotText, TextDecoder, decode_text};

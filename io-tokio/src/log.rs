@@ -3,8 +3,8 @@
 
 use std::net::SocketAddr;
 
-use rumormill_core::SocketPeer;
-use rumormill_core::keys::KeyRing;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::keys::KeyRing;
 
 use crate::net::bind::is_on_network;
 

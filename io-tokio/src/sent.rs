@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
-use rumormill_core::reach::{Millionths, Outcome, Reach};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::{Millionths, Outcome, Reach};
 use tokio::sync::watch;
 use tokio::time::Instant;
 

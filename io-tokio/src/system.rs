@@ -4,7 +4,7 @@ use std::hint::spin_loop;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
-use rumormill_core::Epoch;
+use rumormill_contract::Epoch;
 use zeroize::Zeroizing;
 
 /// The current time as an epoch, in milliseconds since 1970. A restarted process thus gets a

@@ -1,5 +1,5 @@
 //! Checks a protocol under the conditions in which a cluster
-//! [hosts](rumormill_core::cluster::hosting) it. Start with [`ClusterCheck`].
+//! hosts it. Start with [`ClusterCheck`].
 
 mod assumptions;
 mod bounded;
@@ -34,35 +34,32 @@ use std::sync::Arc;
 #[cfg(feature = "stress")]
 use std::time::Duration;
 
-use rumormill_core::unstable::hosting::Codec;
-use rumormill_core::{Durable, Peer, Protocol};
+use rumormill_contract::record::Codec;
+use rumormill_contract::{Durable, Peer, Protocol};
 
-pub use crate::world::transitions::assumptions::Delays;
 pub use exact::Probabilities;
 pub use incomplete::Incomplete;
 pub use report::{CheckError, Counterexample};
+pub use rumormill_engine::world::transitions::assumptions::Delays;
 pub use summary::Summary;
 pub use timings::Timings;
 pub use topology::Topology;
 
-/// Items that only the command needs. They may change in any release.
-#[doc(hidden)]
-pub mod unstable {
-    pub use super::page::{DIAGRAM_LEGEND, STYLE};
-}
+pub use page::{DIAGRAM_LEGEND, STYLE};
 
-use crate::explore::{Limits, PropertyKind};
-use crate::property::title;
-use crate::world::hosted::Hosting;
-use crate::world::nodes::orders::{Order, Orders, Treatment};
-use crate::world::transitions::assumptions::Assumptions;
-use crate::{ClusterProperty, ClusterState};
 use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;
+use rumormill_engine::explore::{Limits, PropertyKind};
+use rumormill_engine::property::title;
+use rumormill_engine::world::hosted::Hosting;
+use rumormill_engine::world::nodes::orders::{Order, Orders, Treatment};
+use rumormill_engine::world::transitions::assumptions::Assumptions;
 use settings::Ignored;
 use start::Start;
 use summary::Covered;
 use topology::Overlay;
+
+use crate::{ClusterProperty, ClusterState};
 
 const DEFAULT_NODES: u8 = 3;
 const DEFAULT_DUPLICATES: u8 = 1;
@@ -82,7 +79,7 @@ const DEFAULT_DUPLICATES: u8 = 1;
 /// setting, refuses it, or names it as ignored in its result; `docs/appendix/checker.md` has the table.
 ///
 /// ```
-/// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
+/// # mod rumormill { pub use rumormill_contract::*; pub use rumormill_models as models; }
 /// use rumormill::models::ClusterCheck;
 /// use rumormill::{Context, Never, Peer, Protocol};
 ///
@@ -399,7 +396,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// For `explore`: whether a successful check is verified with a second model checker,
-    /// [stateright](crate::stateright). The default is `false`. Stateright always runs with a
+    /// [stateright](rumormill_engine::stateright). The default is `false`. Stateright always runs with a
     /// [bound](Self::in_flight) on the messages in flight, so it does not verify the unbounded
     /// search.
     pub fn cross_check(mut self, repeat: bool) -> Self {

@@ -7,13 +7,12 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rumormill_core::{Callable, Peer, Protocol};
-
-use crate::ModelPeer;
-use crate::lists::permutations;
-use crate::property::{Property, PropertyKind, title};
-use crate::simulate::Graph;
-use crate::world::{Application, Snapshot};
+use rumormill_contract::{Callable, Peer, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::lists::permutations;
+use rumormill_engine::property::{Property, PropertyKind, title};
+use rumormill_engine::simulate::Graph;
+use rumormill_engine::world::{Application, Snapshot};
 
 /// The most combinations of the views' orders with which a predicate is tried.
 const MAX_VIEW_ORDERS: usize = 64;
@@ -26,11 +25,11 @@ thread_local! {
 /// A property that is written once for the model checker, for random runs and for the stress test.
 ///
 /// Create the property in a function that is generic over the peer type. It can be passed directly
-/// to a [`ClusterCheck`](crate::ClusterCheck). For a [`World`](crate::world::World), convert it
+/// to a [`ClusterCheck`](crate::ClusterCheck). For a [`World`](rumormill_engine::world::World), convert it
 /// with [`Property::from`].
 ///
 /// ```
-/// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
+/// # mod rumormill { pub use rumormill_contract::*; pub use rumormill_models as models; }
 /// use rumormill::models::ClusterProperty;
 /// use rumormill::{Peer, Protocol};
 ///
@@ -246,17 +245,4 @@ fn combination<P>(orders: &[Vec<Vec<P>>], mut number: usize) -> Vec<&[P]> {
         number /= of_one_view.len();
     }
     views
-}
-
-/// Formats the final node states of a counterexample, given each node's name and state. Nodes in
-/// the same state share a line.
-pub(crate) fn state_lines(nodes: impl Iterator<Item = (String, String)>) -> Vec<String> {
-    let mut groups: Vec<(String, String)> = Vec::new();
-    for (name, state) in nodes {
-        match groups.iter_mut().find(|(_, shared)| *shared == state) {
-            Some((names, _)) => *names += &format!(", {name}"),
-            None => groups.push((name, state)),
-        }
-    }
-    groups.into_iter().map(|(names, state)| format!("  {names}: {state}")).collect()
 }

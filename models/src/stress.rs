@@ -31,13 +31,9 @@ pub use coverage::Coverage;
 pub use scenario::Scenario;
 pub use violation::{Invariant, Violation};
 
-/// Items that only the `rumormill` command needs. They may change in any release.
-#[doc(hidden)]
-pub mod unstable {
-    pub use super::generate::driver::with_driver;
-    pub use super::generate::enumeration::Bound;
-    pub use super::scenario::Style;
-}
+pub use generate::driver::with_driver;
+pub use generate::enumeration::Bound;
+pub use scenario::Style;
 
 /// The result of a scenario.
 #[derive(Clone, PartialEq, Debug)]

@@ -1,4 +1,4 @@
-//! Generates the code for mutation testing. It copies the protocols of `rumormill-core`, and
+//! Generates the code for mutation testing. It copies the protocols of `rumormill-protocols`, and
 //! inserts deliberate (*seeded*) bugs that can be switched on at run time. See `src/bugs.rs`.
 
 #[path = "src/bugs"]
@@ -17,14 +17,7 @@ use std::{env, fs};
 use bugs::list::{BUGS, Bug};
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
-/// `cargo demo` sets this environment variable to shorten its build. Only the suites of periodic
-/// gossip are then compiled, since the demo runs one of them.
-///
-/// The switch removes items, which a Cargo feature must not do: `--all-features` would then build a
-/// command that lacks most suites.
-const DEMO_ONLY: &str = "SUITES_FOR_RUMORMILL_DEMO";
-
-/// The protocols whose seeded copies `src/framework/spreaders.rs` needs, even for the demo.
+/// The protocols whose seeded copies `src/framework/spreaders.rs` needs, even without the feature `all`.
 const DEMO_FILES: [&str; 2] = ["protocols/periodic_gossip.rs", "protocols/renyi_erdos.rs"];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -46,9 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         format!("{}.rs", names.join("/"))
     };
     let mut protocols: BTreeSet<String> = bugs.keys().map(protocol).collect();
-    println!("cargo:rerun-if-env-changed={DEMO_ONLY}");
-    if env::var_os(DEMO_ONLY).is_some() {
-        println!("cargo:rustc-cfg=demo_only");
+    if env::var_os("CARGO_FEATURE_ALL").is_none() {
         protocols.retain(|file| DEMO_FILES.contains(&file.as_str()));
     }
     let mut modules = String::new();
@@ -105,12 +96,12 @@ fn module(core: &Path, file: &str, bugs: &Bugs<'_>) -> Result<String, Box<dyn Er
     Ok(replaced)
 }
 
-/// Finds the directory with the core's sources, through the entry `core` in this package.
+/// Finds the directory with the protocols' sources, through the entry `machines` in this package.
 ///
 /// In a published package, that entry is a directory. In a Git checkout, it is a symbolic link.
 /// Where symbolic links are not supported, Git writes a text file that holds the link's target.
 fn core_sources(here: &Path) -> PathBuf {
-    let link = here.join("core");
+    let link = here.join("machines");
     match fs::read_to_string(&link) {
         Ok(target) => here.join(target.trim()),
         Err(_) => link,
@@ -145,7 +136,7 @@ fn seeded(code: &str, bugs: &[(usize, &Bug)]) -> Result<String, Box<dyn Error>> 
 
 fn report(Bug { name, right, file, .. }: &Bug, misfit: &str) {
     println!(
-        "cargo::error=the seeded bug `{name}` no longer fits: {right:?} {misfit} core/src/{file}; correct it in models/suites/src/bugs/list/"
+        "cargo::error=the seeded bug `{name}` no longer fits: {right:?} {misfit} core/protocols/src/{file}; correct it in models/suites/src/bugs/list/"
     );
 }
 
@@ -206,11 +197,12 @@ const LAYERS: [(&str, &str); 7] = [
     ("stacks", "provider"),
 ];
 
-/// Adapts the paths of the code to this package: `crate` becomes the core, except for the
+/// Adapts the paths of the code to this package: `crate` becomes `rumormill_protocols`, except for the
 /// [`LAYERS`].
 fn from_outside(code: &str) -> String {
     let code = LAYERS.iter().fold(code.to_owned(), |code, (folder, layer)| {
         code.replace(&format!("crate::{folder}::{layer}"), &format!("crate::bugs::{layer}"))
     });
-    code.replace("crate::", "rumormill_core::").replace("rumormill_core::bugs::", "crate::bugs::")
+    code.replace("crate::", "rumormill_protocols::")
+        .replace("rumormill_protocols::bugs::", "crate::bugs::")
 }

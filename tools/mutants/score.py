@@ -51,8 +51,10 @@ class Test(NamedTuple):
 
 def listed(pattern: str) -> list[Mutant]:
     """The mutants of the protocols whose names match."""
-    globs = [f"core/src/protocols/{it}{end}" for it in PROTOCOLS for end in (".rs", "/**/*.rs")]
-    command = ["cargo", "mutants", "--list", "--json", "--no-config", "-p", "rumormill-core"]
+    folder = "core/protocols/src/protocols"
+    globs = [f"{folder}/{it}{end}" for it in PROTOCOLS for end in (".rs", "/**/*.rs")]
+    command = ["cargo", "mutants", "--list", "--json", "--no-config"]
+    command += ["-p", "rumormill-protocols"]
     command += [f"--file={it}" for it in globs]
     entries = enumerate(json.loads(subprocess.check_output(command, cwd=ROOT)), 1)
     mutants = [schemata.parse(n, it, (ROOT / it["file"]).read_text()) for n, it in entries]
@@ -65,13 +67,14 @@ def copy_sources() -> None:
     shutil.copytree(ROOT, COPY, symlinks=True, ignore=shutil.ignore_patterns("target", ".git"))
     modules = "".join(f"mod {it};\n" for it in ["common", "counting", *PROTOCOLS])
     (COPY / "core/tests/all/main.rs").write_text(modules)
-    with (COPY / "core/src/lib.rs").open("a") as file:
+    with (COPY / "core/protocols/src/lib.rs").open("a") as file:
         file.write(schemata.SWITCH)
 
 
 def cargo(*arguments: str) -> list[dict[str, Any]]:
     """Runs cargo in the copy. Returns its messages."""
-    command = ["cargo", *arguments, "--locked", "--profile=mutants", "-p", "rumormill-core"]
+    command = ["cargo", *arguments, "--locked", "--profile=mutants"]
+    command += ["-p", "rumormill-core-tests"]
     command += ["--message-format=json", f"--target-dir={TARGET}"]
     environment = os.environ | {"RUSTFLAGS": "-Awarnings"}
     done = subprocess.run(command, cwd=COPY, env=environment, capture_output=True, text=True)

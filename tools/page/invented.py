@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-PAGE = Path(__file__).parents[2] / "src/agent/http/page"
+PAGE = Path(__file__).parents[2] / "cli/agent/src/http/page"
 
 KEY = "a2V5"
 

@@ -506,12 +506,19 @@ LEAK = Bug(
 )
 
 SWITCH = """
+extern crate self as rumormill_contract;
 extern crate std;
 pub fn is_seeded(bug: &str) -> bool {
     static BUG: std::sync::OnceLock<alloc::string::String> = std::sync::OnceLock::new();
     BUG.get_or_init(|| std::env::var("SEEDED_BUG").unwrap_or_default()) == bug
 }
 """
+
+
+def source(file: str) -> Path:
+    """The path of a file in the crate of the core that has it."""
+    paths = [Path(crate, "src", file) for crate in ["core/contract", "core/protocols", "core"]]
+    return next((path for path in paths if (ROOT / path).exists()), paths[-1])
 
 
 def patched_files() -> dict[str, str]:
@@ -521,12 +528,12 @@ def patched_files() -> dict[str, str]:
     texts: dict[str, str] = {}
     outdated = []
     for name, bug in [*BUGS.items(), *tested, *safeguards, ("leak", LEAK)]:
-        path = ROOT / "core/src" / bug.file
+        path = ROOT / source(bug.file)
         text = texts.get(bug.file, path.read_text() if path.exists() else "")
         if text.count(bug.right) != 1:
             outdated.append(f"error: {name}: `{bug.right}` must occur once in {bug.file}")
             continue
-        choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
+        choice = f'(if rumormill_contract::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
         texts[bug.file] = text.replace(bug.right, choice)
     if outdated:
         sys.exit("\n".join(outdated))
@@ -537,13 +544,9 @@ def seed() -> None:
     """Copies the sources, and puts the bugs in."""
     shutil.rmtree(COPY, ignore_errors=True)
     shutil.copytree(ROOT, COPY, symlinks=True, ignore=shutil.ignore_patterns("target", ".git"))
-    # The suites put bugs of their own into the core's files, and need them unchanged.
-    link = Path("models/suites/core")
-    (COPY / link).unlink()
-    (COPY / link).symlink_to((ROOT / link).resolve())
     for name, text in patched_files().items():
-        (COPY / "core/src" / name).write_text(text)
-    with (COPY / "core/src/lib.rs").open("a") as file:
+        (COPY / source(name)).write_text(text)
+    with (COPY / "core/contract/src/lib.rs").open("a") as file:
         file.write(SWITCH)
 
 
@@ -582,7 +585,7 @@ def main() -> int:
     names = sys.argv[1:] or [*BUGS, *TESTED]
     if any(name in BUGS for name in names):
         build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
-        build += ["--no-default-features", "--features", "cli,stress"]
+        build += ["--package=rumormill-cli", "--no-default-features", "--features=agent,stress"]
         subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
     found = [breaks_test(name) if name in TESTED else is_found(name) for name in names]
     return int(not all(found))

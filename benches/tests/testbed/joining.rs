@@ -5,9 +5,9 @@ use std::time::Duration;
 use rumormill_benches::Identity;
 use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
 use rumormill_benches::workloads::LOCAL;
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::{Config, Endpoint, ForwardSecrecy};
-use rumormill_core::keys::{Key, KeyRing};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 const SEED: usize = 0;
 

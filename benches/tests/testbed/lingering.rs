@@ -7,9 +7,9 @@ use std::time::Duration;
 use rumormill_benches::announcing::{Announcers, Figures, Service, lingering};
 use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
 use rumormill_benches::workloads::{LOCAL, finish, message};
+use rumormill_core::cluster::endpoint::mechanisms::used_by;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Config, Requirement};
-use rumormill_core::unstable::mechanisms::used_by;
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);

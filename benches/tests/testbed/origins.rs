@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::{Effect, Effects, Event, FromRng, Neighborhood, Node};
 use rumormill_core::cluster::Config;
-use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
-use rumormill_core::unstable::stack::standard_stack;
-use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node};
+use rumormill_core::cluster::config::layers::standard_stack;
+use rumormill_protocols::protocols::streams::{Notice, Request, Streams, Timer};
 
 /// Each member sends one message. Returns the number of deliveries to other members.
 fn deliveries(size: u32) -> u32 {

@@ -4,7 +4,7 @@ use std::iter;
 use std::time::Duration;
 
 use rumormill_benches::testbed::Testbed;
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::topics::Delivery;
 use rumormill_core::cluster::{Config, Endpoint, Recipients};

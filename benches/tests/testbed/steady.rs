@@ -6,6 +6,7 @@ use std::time::Duration;
 use rumormill_benches::load::Service;
 use rumormill_benches::steady::{Case, Fault, Figures};
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::config::layers::MachineSettings;
 
 /// Buffers that a stream of half a minute fills twice.
 fn small() -> Config {

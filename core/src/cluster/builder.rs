@@ -5,11 +5,19 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::record::Codec;
+use rumormill_contract::trace::Title;
+use rumormill_contract::util::text::printable;
+use rumormill_contract::wire::{Label, Wire};
+use rumormill_contract::{Bias, Durable, Peer, Protocol, SocketPeer};
+use rumormill_protocols::driver::session::Parameters;
+use rumormill_protocols::driver::{Datagrams, DriverConfig, DriverError, Host, Recording};
+use rumormill_protocols::keys::{KeyRing, erasing_stack};
+use rumormill_protocols::protocols::lifecycle::Trust;
 use sha2::{Digest, Sha256};
 
 use super::config::TICK;
-use super::hosting::observer::Observer;
-use super::hosting::record::Codec;
+pub use super::hosting::observer::{Observation, Observer};
 use super::hosting::{Guard, ProtocolError, Registry, Storage};
 use super::lifecycle::{Lifecycle, StoredMembers};
 use super::map::{MapService, Snapshot};
@@ -17,15 +25,7 @@ use super::services::Services;
 use super::services::broadcast::{Broadcast, Duplicates, History, Skipped};
 use super::view::NodeView;
 use super::{Config, ConfigError, Endpoint, MACHINE};
-use crate::driver::session::Parameters;
-use crate::driver::{Datagrams, DriverConfig, DriverError, Host, Loss, Recording};
-use crate::keys::{KeyRing, erasing_stack};
-use crate::protocols::lifecycle::Trust;
-use crate::trace::Title;
 use crate::transport::Transport;
-use crate::util::text::printable;
-use crate::wire::{Label, Wire};
-use crate::{Bias, Durable, Peer, Protocol, SocketPeer};
 
 /// Collects the [`Config`], seeds, keys, storage and protocols of an [`Endpoint`]; see
 /// [`Endpoint::builder`].
@@ -303,26 +303,24 @@ impl EndpointBuilder {
         // remain secret.
         let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));
         let rng_seed = rng_seed.unwrap_or(drawn);
-        let driver = DriverConfig {
-            label: Label::new(&config.label).map_err(ConfigError::from)?,
-            tick: TICK,
-            max_datagram: config.max_datagram,
-            rng_seed,
-            loss: Loss { seed: rng_seed.rotate_left(32), ..driver.loss },
-            parameters: Some(Parameters {
-                max_datagram: config.max_datagram as u16,
-                overlay: config.overlay.is_some(),
-                adapts: config.client,
-            }),
-            advertised: (!config.client).then(|| id.address()),
-            encryption: config.encryption,
-            recording: driver
-                .recording
-                .map(|it| Recording { limit: record_limit.unwrap_or(it.limit), ..it }),
-            budget: config.budget(),
-            forward_secrecy: config.forward_secrecy,
-            ..driver
-        };
+        let mut driver = driver;
+        driver.label = Label::new(&config.label).map_err(ConfigError::from)?;
+        driver.tick = TICK;
+        driver.max_datagram = config.max_datagram;
+        driver.rng_seed = rng_seed;
+        driver.loss.seed = rng_seed.rotate_left(32);
+        driver.parameters = Some(Parameters {
+            max_datagram: config.max_datagram as u16,
+            overlay: config.overlay.is_some(),
+            adapts: config.client,
+        });
+        driver.advertised = (!config.client).then(|| id.address());
+        driver.encryption = config.encryption;
+        if let (Some(recording), Some(limit)) = (&mut driver.recording, record_limit) {
+            recording.limit = limit;
+        }
+        driver.budget = config.budget();
+        driver.forward_secrecy = config.forward_secrecy;
         let mut transport = Transport::new(
             Datagrams::new(&driver, id, entropy)?,
             config.max_datagram,

@@ -1,7 +1,7 @@
 //! The settings of a node, and their validation.
 
-pub(crate) mod duration;
-pub(crate) mod layers;
+pub mod duration;
+pub mod layers;
 mod limits;
 
 use alloc::collections::BTreeMap;
@@ -10,26 +10,24 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
+use rumormill_contract::MAX_MEMBERS;
+use rumormill_contract::record::DEFAULT_MAX_STATE;
+use rumormill_contract::util::budget::{self, MemoryBudget};
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
+use rumormill_protocols::driver::MAX_DATAGRAM;
+use rumormill_protocols::protocols::fanout::FANOUT;
+use rumormill_protocols::protocols::membership::{BadProfile, Profile};
+use rumormill_protocols::protocols::topics::{ALLOWANCE, TOTAL};
 use serde::{Deserialize, Serialize};
 
 use super::{Encryption, ForwardSecrecy, release};
-use crate::driver::MAX_DATAGRAM;
-use crate::protocols::fanout::FANOUT;
-use crate::protocols::membership::{BadProfile, Profile};
-use crate::protocols::topics::{ALLOWANCE, TOTAL};
-use crate::util::budget::{self, MemoryBudget};
-use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
+use crate::cluster::config::layers::MachineSettings;
 
 pub(super) use layers::{TICK, ticks};
 pub use limits::Limits;
 
 /// The longest message, in bytes.
 pub const MAX_MESSAGE: usize = 1 << 20;
-
-/// The maximum number of other members on a member list. Larger clusters need [`Config::overlay`].
-///
-/// On a local network, a new member can copy a list of this size within a second.
-pub const MAX_MEMBERS: u32 = 5000;
 
 /// The default [retention](Config::member_retention), in probe intervals.
 const RETENTION: u32 = 7200;
@@ -185,7 +183,7 @@ pub struct Config {
     /// subscriptions miss new messages. Messages that are in flight when a pause begins are accepted
     /// even beyond the limit.
     pub subscription_capacity: u64,
-    /// The maximum size of each [durable](crate::Durable) protocol's stored state, from 1 KiB to 256 MiB. The node warns at
+    /// The maximum size of each [durable](rumormill_contract::Durable) protocol's stored state, from 1 KiB to 256 MiB. The node warns at
     /// three quarters of it, and stops a protocol that exceeds it. Each commit writes the whole state.
     /// Default: 1 MiB.
     pub max_protocol_state: u64,
@@ -211,7 +209,7 @@ pub struct Config {
     /// on a UDP socket under Linux, and off otherwise.
     ///
     /// If you turn this on for an [`Endpoint`](super::Endpoint), receive into a buffer of at least
-    /// 9,000 bytes, and obey [`Transmit::dont_fragment`](crate::driver::Transmit::dont_fragment).
+    /// 9,000 bytes, and obey [`Transmit::dont_fragment`](rumormill_protocols::driver::Transmit::dont_fragment).
     ///
     /// The setting has no effect with a `memory_limit`, in an overlay, or if `max_datagram` is below
     /// its default.
@@ -360,7 +358,7 @@ impl From<Preset> for Config {
             memory_limit: None,
             lag_allowance: ALLOWANCE,
             subscription_capacity: TOTAL,
-            max_protocol_state: 1 << 20,
+            max_protocol_state: DEFAULT_MAX_STATE,
             required_protocols: Vec::new(),
             pacing_interval: layers::BATCHING_DELAY,
             linger: Duration::ZERO,

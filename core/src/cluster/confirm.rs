@@ -15,11 +15,13 @@ use core::time::Duration;
 
 pub(super) use audience::{Audience, check_list, required_share};
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::{Millionths, Outcome, Reach};
+
 use super::config::TICK;
 use super::view::NodeView;
 use super::{MemberState, Requirement};
-use crate::SocketPeer;
-use crate::reach::{Millionths, Outcome, Reach};
+use crate::cluster::config::layers::MachineSettings;
 
 /// One service's confirmations in progress, by ticket. Each carries service-specific data `T`.
 pub(crate) struct Tracker<T = ()> {
@@ -158,7 +160,7 @@ impl<T> Tracker<T> {
 
 impl Pending {
     /// A placeholder for a broadcast, whose acknowledgements and timeout are tracked by the
-    /// protocol [`reach`](crate::protocols::reach).
+    /// protocol [`reach`](rumormill_protocols::protocols::reach).
     pub(super) fn delegated(&Audience { share, excluded, .. }: &Audience, now: Duration) -> Self {
         let audience = Audience { members: Vec::new(), share, excluded };
         Self { until: None, ..Self::new(audience, now, Duration::ZERO, ()) }

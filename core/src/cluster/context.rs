@@ -3,12 +3,12 @@
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
 
 use super::event::sink::{EventSink, WarningKey};
 use super::lifecycle::LifecycleView;
 use super::view::NodeView;
 use super::{Metrics, Warning};
-use crate::SocketPeer;
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame, Receipt};
 use crate::transport::path::Class;

@@ -6,16 +6,16 @@ mod collecting;
 mod dispatch;
 mod event_loop;
 mod hosting;
-pub(crate) mod incompleteness;
+pub mod incompleteness;
 mod map;
-pub(crate) mod mechanisms;
+pub mod mechanisms;
 mod members;
 mod messages;
 mod misuse;
 mod output;
 mod placement;
-pub(crate) mod queueing;
-pub(crate) mod securing;
+pub mod queueing;
+pub mod securing;
 mod segments;
 mod turnover;
 mod unanswered;
@@ -26,6 +26,13 @@ use core::time::Duration;
 
 use self::misuse::{EpochCheck, TimeCheck};
 pub use self::output::Output;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::trace::Section;
+use rumormill_protocols::driver::{Host, Recordable};
+use rumormill_protocols::protocols::key_rotation::Storage;
+use rumormill_protocols::protocols::lifecycle;
+use rumormill_protocols::stacks::standard::Standard;
+
 use self::output::RoundRobin;
 use self::unanswered::Unanswered;
 use super::builder::Predecessor;
@@ -34,12 +41,6 @@ use super::lifecycle::Lifecycle;
 use super::services::{Service, Services};
 use super::view::NodeView;
 use super::{Config, Metrics};
-use crate::SocketPeer;
-use crate::driver::{Host, Recordable};
-use crate::protocols::key_rotation::Storage;
-use crate::protocols::lifecycle;
-use crate::stacks::standard::Standard;
-use crate::trace::Section;
 use crate::transport::Transport;
 use crate::transport::path::PathStats;
 
@@ -78,7 +79,7 @@ use crate::transport::path::PathStats;
 /// # Example
 ///
 /// ```
-/// # use rumormill_core as rumormill;
+/// # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 /// use std::time::Duration;
 /// use rumormill::cluster::{Endpoint, Event, Output};
 /// use rumormill::{Epoch, SocketPeer};
@@ -160,7 +161,7 @@ impl Endpoint {
         if let Some(budget) = self.host.budget() {
             self.recordable().for_each(|(section, machine)| machine.record(section, &budget));
         }
-        self.step_machine(crate::Event::Start);
+        self.step_machine(rumormill_contract::Event::Start);
         self.set_key_storage(Storage::Application);
         let (services, cx) = &mut self.parts();
         services.map.start(cx);
@@ -214,7 +215,7 @@ impl Endpoint {
     }
 
     /// Ends the [recording](super::EndpointBuilder::record), and returns a trace for `rumormill replay`
-    /// and [`replay_protocol`](crate::trace::replay_protocol). The trace contains messages and the
+    /// and [`replay_protocol`](rumormill_contract::trace::replay_protocol). The trace contains messages and the
     /// map in plain text, but no encryption key. `None` if the node is not recording.
     pub fn take_trace(&mut self) -> Option<Vec<u8>> {
         let mut trace = self.host.take_trace(&self.view.node)?;

@@ -3,7 +3,7 @@
 //! `Cluster` in these comments is the handle of the tokio adapter, which consumes some events
 //! itself.
 
-pub(crate) mod messages;
+pub mod messages;
 pub(super) mod queue;
 pub(super) mod sink;
 
@@ -14,6 +14,13 @@ use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::Outcome;
+use rumormill_contract::rumor::Id;
+use rumormill_contract::util::text::printable;
+use rumormill_protocols::driver::Mismatch;
+use rumormill_protocols::protocols::key_rotation::{Change, OperationId};
+use rumormill_protocols::protocols::sample_and_collide::Failure;
 
 use super::gauges::{CollectionId, Stats};
 use super::hosting::Problem;
@@ -21,13 +28,6 @@ use super::map::WriteId;
 use super::reachability::Reachability;
 use super::topics::PublicationId;
 use super::{ForgetRule, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
-use crate::SocketPeer;
-use crate::driver::Mismatch;
-use crate::protocols::key_rotation::{Change, OperationId};
-use crate::protocols::sample_and_collide::Failure;
-use crate::reach::Outcome;
-use crate::rumor::Id;
-use crate::util::text::printable;
 
 /// How long the driver may take to answer an output before the node warns. The value equals the
 /// default timeout of a confirmation.

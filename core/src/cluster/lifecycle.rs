@@ -1,4 +1,4 @@
-//! Drives the [life cycle](crate::protocols::lifecycle) protocol, which handles joining and
+//! Drives the [life cycle](rumormill_protocols::protocols::lifecycle) protocol, which handles joining and
 //! leaving, and tracks whether the node can reach its cluster.
 //!
 //! The protocol runs next to the membership protocol, here called the *member list*, and inspects
@@ -33,6 +33,15 @@ pub(super) use outage::Severity;
 pub use readiness::NotReady;
 pub(super) use wire::departure;
 
+use rumormill_contract::trace::{Budget, Section};
+use rumormill_contract::{Event, Input, SocketPeer};
+use rumormill_protocols::driver::session::OpenError;
+use rumormill_protocols::driver::{Dropped, Host, Mismatch, Recordable, Refused};
+use rumormill_protocols::protocols::lifecycle::{self, List, Notice, Request, Timer, Trust};
+use rumormill_protocols::protocols::membership::record::RECORD;
+use rumormill_protocols::protocols::membership::{self, Kind, MAX_RECORDS};
+use rumormill_protocols::stacks::provider::{self, Provider};
+
 use self::completeness::Completeness;
 use self::expiry::Expiry;
 use self::forgetting::Retention;
@@ -42,16 +51,9 @@ use super::config::TICK;
 use super::event::sink::{EventSink, WarningKey};
 use super::view::NodeView;
 use super::{Member, MemberState, Message, Metrics, Warning};
-use crate::driver::session::OpenError;
-use crate::driver::{Dropped, Host, Input, Mismatch, Recordable, Refused};
-use crate::protocols::lifecycle::{self, List, Notice, Request, Timer, Trust};
-use crate::protocols::membership::record::RECORD;
-use crate::protocols::membership::{self, Kind, MAX_RECORDS};
-use crate::stacks::provider::{self, Provider};
-use crate::trace::{Budget, Section};
+use crate::cluster::config::layers::MachineSettings;
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame};
-use crate::{Event, SocketPeer};
 
 type Machine = lifecycle::Lifecycle<SocketPeer>;
 
@@ -456,11 +458,12 @@ impl Recordable for Lifecycle {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_contract::{Epoch, Peer};
+    use rumormill_protocols::protocols::lifecycle::{Stage, Work};
+    use rumormill_protocols::protocols::membership::{Record, State};
+
     use super::*;
     use crate::cluster::testing::{Fixture, exchange, peer};
-    use crate::protocols::lifecycle::{Stage, Work};
-    use crate::protocols::membership::{Record, State};
-    use crate::{Epoch, Peer};
 
     /// Passes a message to the life cycle. Returns the sender that the member list would see, or
     /// `None` if the message is dropped.

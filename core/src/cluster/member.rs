@@ -4,12 +4,12 @@ use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::text::printable;
+use rumormill_protocols::protocols::membership::{Cause, Profile, State};
 use serde::{Deserialize, Serialize};
 
 use super::release;
-use crate::SocketPeer;
-use crate::protocols::membership::{Cause, Profile, State};
-use crate::util::text::printable;
 
 /// A snapshot of what this node knows about a member, which may be the node itself. Cheap to clone.
 ///

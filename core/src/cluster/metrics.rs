@@ -5,13 +5,13 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::{Counters, Work};
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::mechanisms::Mechanisms;
 use super::view::NodeView;
 use super::{Histogram, MemberState, Outcome};
-use crate::SocketPeer;
-use crate::driver::{Counters, Work};
 use crate::transport::Transport;
 
 /// The counters of a node since its start, all taken at the same moment.

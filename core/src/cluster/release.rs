@@ -15,8 +15,10 @@
 
 use alloc::format;
 
+use rumormill_protocols::protocols::membership::Profile;
+
 use super::{Config, ConfigError, Member};
-use crate::protocols::membership::Profile;
+use crate::cluster::config::layers::MachineSettings;
 
 const TAG: &str = "rumormill";
 
@@ -172,10 +174,10 @@ mod tests {
     use core::time::Duration;
 
     use proptest::prelude::*;
+    use rumormill_contract::SocketPeer;
+    use rumormill_protocols::protocols::membership::MAX_PROFILE;
 
     use super::*;
-    use crate::SocketPeer;
-    use crate::protocols::membership::MAX_PROFILE;
 
     fn member(profile: Profile) -> Member {
         let id = SocketPeer::contact(([192, 0, 2, 1], 1).into());

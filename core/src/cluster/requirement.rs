@@ -4,10 +4,11 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::DeliveryRequirement;
+
 use super::lifecycle::LifecycleView;
 use super::{Member, MemberState};
-use crate::SocketPeer;
-use crate::reach::DeliveryRequirement;
 
 /// Selects the members whose acknowledgements count. The selection is applied to the sender's
 /// member list at the time of sending, and may include the sender itself.
@@ -141,7 +142,7 @@ pub struct Requirement {
     /// Whether to select the recipients from the current member list even if the node has not
     /// joined, or the list [may be incomplete](super::Uncertainty).
     pub trust_member_list: bool,
-    /// The maximum probability that the outcome [`Met`](crate::reach::Outcome::Met) is wrong. With
+    /// The maximum probability that the outcome [`Met`](rumormill_contract::reach::Outcome::Met) is wrong. With
     /// 0, every recipient is asked to acknowledge. A higher value lets the sender ask only a random
     /// sample in a large cluster.
     pub error_probability: f64,

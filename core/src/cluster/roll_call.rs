@@ -1,9 +1,16 @@
-//! Drives the [roll call](crate::protocols::roll_call) protocol, which speeds up the detection of
+//! Drives the [roll call](rumormill_protocols::protocols::roll_call) protocol, which speeds up the detection of
 //! many simultaneous failures. The roll call probes members itself. Its conclusion about a silent
 //! member, a *verdict*, is fed into the membership protocol.
 
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use rumormill_contract::{Event, Input, Peer, SocketPeer};
+use rumormill_protocols::driver::Host;
+use rumormill_protocols::protocols::membership;
+use rumormill_protocols::protocols::roll_call::{self, Request, Settings, Verdict};
+use rumormill_protocols::stacks::provider::Message::List;
+use rumormill_protocols::stacks::{provider, standard};
 
 use super::Message;
 use super::config::TICK;
@@ -11,14 +18,9 @@ use super::context::Cx;
 use super::lifecycle::LifecycleView;
 use super::services::Service;
 use super::view::{MemberChange, NodeView};
-use crate::driver::{Host, Input};
-use crate::protocols::membership;
-use crate::protocols::roll_call::{self, Request, Settings, Verdict};
-use crate::stacks::provider::Message::List;
-use crate::stacks::{provider, standard};
+use crate::cluster::config::layers::MachineSettings;
 use crate::transport::Transport;
 use crate::transport::frame::Frame;
-use crate::{Event, Peer, SocketPeer};
 
 type Machine = roll_call::RollCall<SocketPeer>;
 

@@ -25,6 +25,10 @@ pub(super) mod unflushed;
 
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::trace::Section;
+use rumormill_protocols::driver::Recordable;
+
 use self::broadcast::Broadcast;
 use self::collecting::CollectingService;
 use self::gauges::GaugesService;
@@ -43,9 +47,6 @@ use super::lifecycle::LifecycleView;
 use super::roll_call::RollCall;
 use super::turnover::Turnover;
 use super::view::{MemberChange, NodeView};
-use crate::SocketPeer;
-use crate::driver::Recordable;
-use crate::trace::Section;
 use crate::transport::frame::{Extension, Frame, FrameKind};
 
 /// The callbacks through which the endpoint drives each service that has timers or per-member

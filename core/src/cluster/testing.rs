@@ -4,16 +4,17 @@ use alloc::vec::Vec;
 use core::iter;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::Host;
+use rumormill_protocols::protocols::lifecycle::{Request, Stage, Trust, Work};
+use rumormill_protocols::protocols::membership::{Cause, Notice};
+
 use super::config::TICK;
 use super::context::Cx;
 use super::event::sink::EventSink;
 use super::lifecycle::Lifecycle;
 use super::view::{MemberChange, NodeView};
 use super::{Config, Event, Metrics};
-use crate::SocketPeer;
-use crate::driver::Host;
-use crate::protocols::lifecycle::{Request, Stage, Trust, Work};
-use crate::protocols::membership::{Cause, Notice};
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame};
 pub(crate) use crate::transport::testing::{exchange, peer, transport};
@@ -35,7 +36,7 @@ impl Fixture {
         let profile = config.announced_profile().expect("the defaults are valid");
         let mut node = config.node_with(profile, config.streams_on_paths(), peer(me), []);
         others.iter().for_each(|it| node.neighborhood.add(peer(*it)).expect("it is new"));
-        Host::new(TICK, 0).step(now, &mut node, crate::Event::Start).for_each(drop);
+        Host::new(TICK, 0).step(now, &mut node, rumormill_contract::Event::Start).for_each(drop);
         let mut view = NodeView::new(config, node, now);
         let (mut events, metrics) = Default::default();
         view.review(&mut events);

@@ -17,18 +17,19 @@ use core::time::Duration;
 use self::ages::AgeFetcher;
 use self::departure::Announcement;
 pub(super) use self::pruning::NUMBERS as PRUNING_NUMBERS;
+use rumormill_contract::trace::Section;
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::driver::Recordable;
+use rumormill_protocols::protocols::departure::Request::Leave;
+use rumormill_protocols::protocols::replacement::Request::Heard;
+use rumormill_protocols::stacks::provider::Message::List;
+
 use self::pruning::Pruner;
 use self::replacement::Replacer;
 use super::Message;
 use super::context::Cx;
 use super::services::Service;
 use super::view::{MemberChange, NodeView};
-use crate::driver::Recordable;
-use crate::protocols::departure::Request::Leave;
-use crate::protocols::replacement::Request::Heard;
-use crate::stacks::provider::Message::List;
-use crate::trace::Section;
-use crate::{Event, SocketPeer};
 
 /// The most members that are asked at a time, so that their replies fit into a socket's receive buffer.
 const WINDOW: u32 = 512;

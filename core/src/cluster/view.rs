@@ -21,16 +21,20 @@ use self::roster::Roster;
 use self::separations::Separations;
 use self::summary::Summary;
 pub(super) use self::summary::namesakes;
+use crate::cluster::config::layers::MachineSettings;
+use rumormill_contract::{Neighborhood, Peer, SocketPeer};
+use rumormill_protocols::protocols::fanout::Zone;
+use rumormill_protocols::protocols::membership::members::Revision;
+use rumormill_protocols::protocols::membership::{self, Cause, Membership};
+use rumormill_protocols::protocols::streams::Streams;
+use rumormill_protocols::protocols::{
+    adoption, cyclon, lifecycle, neighbor_management, random_walk,
+};
+use rumormill_protocols::stacks::overlay;
+use rumormill_protocols::stacks::provider::Provider;
+
 use super::event::sink::EventSink;
 use super::{Config, Event, Links, Machine, Member, MemberState, Metrics, Warning};
-use crate::protocols::fanout::Zone;
-use crate::protocols::membership::members::Revision;
-use crate::protocols::membership::{self, Cause, Membership};
-use crate::protocols::streams::Streams;
-use crate::protocols::{adoption, cyclon, lifecycle, neighbor_management, random_walk};
-use crate::stacks::overlay;
-use crate::stacks::provider::Provider;
-use crate::{Neighborhood, Peer, SocketPeer};
 
 /// A gap of this many probe intervals between two inputs means that the process was paused. A
 /// running node wakes at least once per interval. Shorter pauses are ignored, since they cannot
@@ -398,8 +402,10 @@ mod tests {
         };
         assert_eq!([review(&mut view), review(&mut view)], [(true, 3), (false, 3)]);
         // The membership protocol emits no notice when this node itself leaves.
-        let leave = crate::Event::Request(Request::leave());
-        crate::driver::Host::new(TICK, 0).step(view.now, &mut view.node, leave).for_each(drop);
+        let leave = rumormill_contract::Event::Request(Request::leave());
+        rumormill_protocols::driver::Host::new(TICK, 0)
+            .step(view.now, &mut view.node, leave)
+            .for_each(drop);
         assert_eq!([review(&mut view), review(&mut view)], [(true, 2), (false, 2)]);
     }
 
@@ -411,7 +417,7 @@ mod tests {
         view.reported.insert(peer(2));
         let failure = membership::Notice::Failed { peer: peer(2), cause: Cause::Restart };
         let change = view.on_list_notice(&mut events, &failure).expect("a change");
-        assert_eq!(change.of_neighbors(), Some(crate::Change::Down(peer(2))));
+        assert_eq!(change.of_neighbors(), Some(rumormill_contract::Change::Down(peer(2))));
         let Some(Event::Failed(member)) = events.queue.pop() else { panic!("no event") };
         assert_eq!(
             (member.cause, member.changed),

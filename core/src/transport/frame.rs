@@ -9,20 +9,20 @@ use alloc::boxed::Box;
 
 use arrayvec::ArrayVec;
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_protocols::protocols::currency::{Report, Watermark};
+use rumormill_protocols::protocols::lifecycle::Stage;
+use rumormill_protocols::protocols::negotiation::{self, ProtocolId};
+use rumormill_protocols::protocols::streams::{Head, MAX_HEADS};
+use rumormill_protocols::protocols::{
+    ages, collecting, gauges, handover, map, queries, reach, replacement, topics,
+};
+use rumormill_protocols::stacks::standard::Message;
 use serde::{Deserialize, Serialize};
 
 use super::path::Packet;
-use crate::SocketPeer;
-use crate::protocols::currency::{Report, Watermark};
-use crate::protocols::lifecycle::Stage;
-use crate::protocols::negotiation::{self, ProtocolId};
-use crate::protocols::streams::{Head, MAX_HEADS};
-use crate::protocols::{
-    ages, collecting, gauges, handover, map, queries, reach, replacement, topics,
-};
-use crate::stacks::standard::Message;
-use crate::subject::Subject;
-use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The ping number with which a joining node announces itself. Ordinary probes never use this
 /// number.
@@ -251,10 +251,10 @@ mod tests {
     use alloc::vec::Vec;
 
     use proptest::prelude::*;
+    use rumormill_contract::Epoch;
+    use rumormill_contract::wire::{Header, Label, decode_frame, encode_frame, encode_header};
 
     use super::*;
-    use crate::Epoch;
-    use crate::wire::{Header, Label, decode_frame, encode_frame, encode_header};
 
     proptest! {
         #[test]
@@ -265,7 +265,7 @@ mod tests {
             let (bytes, mut again) = (Bytes::from([&[tag], fields.as_bytes()].concat()), Vec::new());
             let reader = &mut Reader::new(&bytes);
             if let Ok(frame) = Frame::decode(reader) {
-                crate::wire::encode_message(&frame, &mut again);
+                rumormill_contract::wire::encode_message(&frame, &mut again);
                 prop_assert_eq!(again, &bytes[..bytes.len() - reader.remaining()]);
             }
         }

@@ -1,8 +1,9 @@
 //! Says which frames may overtake others on a path. The [transport](super) has the table.
 
+use rumormill_protocols::protocols::path::{Order, Sequence};
+use rumormill_protocols::protocols::{handover, topics};
+
 use super::frame::{Extension, Frame, Receipt};
-use crate::protocols::path::{Order, Sequence};
-use crate::protocols::{handover, topics};
 
 /// The longest payload with which a query or an answer is urgent, in bytes.
 const SHORT: usize = 1024;

@@ -1,5 +1,5 @@
 //! A *path* is a reliable channel to one peer. This module adds timeouts, congestion control and
-//! pacing to the [retransmission logic](crate::protocols::path).
+//! pacing to the [retransmission logic](rumormill_protocols::protocols::path).
 //!
 //! Broadcast messages and [bulk frames](Bulk) are packed into *chunks*, and each datagram carries
 //! one chunk. Small messages share a chunk. If the network drops large datagrams, chunks are split
@@ -35,11 +35,11 @@ pub(crate) use sender::{Scratch, Sender};
 pub use stats::PathStats;
 pub(crate) use stats::Totals;
 
-use crate::SocketPeer;
-pub(crate) use crate::protocols::path::{
+use rumormill_contract::SocketPeer;
+pub(crate) use rumormill_protocols::protocols::path::{
     Bulk, Class, FRAGMENT, Fragment, Incoming, LARGEST, MtuMessage, Packet,
 };
-use crate::protocols::streams;
+use rumormill_protocols::protocols::streams;
 
 pub(crate) type Message = streams::Message<SocketPeer>;
 

@@ -4,8 +4,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
-use crate::util::histogram::Histogram;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::histogram::Histogram;
 
 /// The number of recent probes from which a node judges its own network.
 const WINDOW: u64 = 40;

@@ -11,11 +11,11 @@
 use alloc::vec::Vec;
 
 use bytes::BytesMut;
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Header, Writer, encode_header};
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::protocols::path::{Head, Packet};
 
 use super::frame::PATH;
-use crate::protocols::path::{Head, Packet};
-use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, Writer, encode_header};
-use crate::{Peer, SocketPeer};
 
 /// The most chunks in a run. Linux hands over at most 64 kB at once.
 const LONGEST: u8 = 64;
@@ -77,12 +77,12 @@ impl Run {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use rumormill_contract::wire::encode_frame;
+    use rumormill_protocols::protocols::path::SendBuffer;
 
     use super::*;
-    use crate::protocols::path::SendBuffer;
     use crate::transport::frame::Frame;
     use crate::transport::testing::{peer, transport};
-    use crate::wire::encode_frame;
 
     const LENGTH: usize = 100;
 

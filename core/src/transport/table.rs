@@ -21,6 +21,11 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget::{self, MemoryBudget};
+use rumormill_contract::wire::DEFAULT_MAX_DATAGRAM;
+use rumormill_protocols::driver::full_batch;
+use rumormill_protocols::protocols::streams::BASIC_CREDIT;
 
 use super::frame::{Frame, FrameKind};
 use super::order;
@@ -29,11 +34,6 @@ use super::path::{
     Sender, Totals,
 };
 use super::recycling::Recycler;
-use crate::SocketPeer;
-use crate::driver::full_batch;
-use crate::protocols::streams::BASIC_CREDIT;
-use crate::util::budget::{self, MemoryBudget};
-use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 /// The maximum number of paths. It is twice the maximum number of members, to leave room for
 /// clients. Only paths to neighbours may exceed this limit.

@@ -4,10 +4,11 @@ use alloc::vec::Vec;
 use core::iter;
 use core::time::Duration;
 
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::driver::{Datagrams, DriverConfig};
+
 use super::Transport;
 use super::frame::Frame;
-use crate::driver::{Datagrams, DriverConfig};
-use crate::{Epoch, SocketPeer};
 
 pub(crate) fn peer(port: u16) -> SocketPeer {
     SocketPeer::new(([192, 0, 2, 1], port).into(), Epoch(1))

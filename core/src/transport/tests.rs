@@ -3,9 +3,10 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use rumormill_protocols::protocols::queries::{self, Answer, QueryId};
+
 use super::testing::{exchange, peer, transport};
 use super::*;
-use crate::protocols::queries::{self, Answer, QueryId};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -107,7 +108,7 @@ fn a_full_reordering_buffer_accepts_only_data_in_order() {
     send(&mut sender, 5000);
     sender.paths.flush_path(Duration::ZERO, peer(2), |packet| {
         let mut bytes = Vec::new();
-        crate::wire::encode_message(packet, &mut bytes);
+        rumormill_contract::wire::encode_message(packet, &mut bytes);
         packets.push(Bytes::from(bytes));
     });
 
@@ -190,8 +191,11 @@ fn frames_for_a_peer_that_stops_answering_are_counted() {
 #[test]
 fn the_acknowledgement_of_a_probe_measures_the_round_trip() {
     let list = |kind| {
-        let message =
-            crate::protocols::membership::Message { kind, digest: 0, records: Vec::new() };
+        let message = rumormill_protocols::protocols::membership::Message {
+            kind,
+            digest: 0,
+            records: Vec::new(),
+        };
         Frame::Machine(standard::Message::Neighbors(provider::Message::List(message)))
     };
     let mut one = transport(1);
@@ -206,7 +210,7 @@ fn the_acknowledgement_of_a_probe_measures_the_round_trip() {
 fn a_garbled_message_is_counted_and_costs_only_the_rest_of_its_chunk() {
     let message = streams::Message::Stop { origin: peer(3) };
     let mut valid = Vec::new();
-    crate::wire::encode_message(&message, &mut valid);
+    rumormill_contract::wire::encode_message(&message, &mut valid);
     let mut one = transport(1);
     one.chunks.extend([[&valid[..], &[0xff], &valid].concat(), valid].map(Bytes::from));
     let frames = Vec::from_iter(core::iter::from_fn(|| one.poll_frame(MS, peer(2))));

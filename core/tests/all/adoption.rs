@@ -1,9 +1,9 @@
 //! Adoption: a newcomer replaces a neighbour, and receives it.
 
-use rumormill_core::protocols::adoption::{
+use rumormill_contract::{Draw, Effect, Event, Peer, Positions, Script, Ticks};
+use rumormill_protocols::protocols::adoption::{
     Adoption, Message, Notice, Period, Refusal, Request, Settings,
 };
-use rumormill_core::{Draw, Effect, Event, Peer, Positions, Script, Ticks};
 
 use crate::common::{Machine, NoDraw, adopting, armed, disarmed, notices, peer_at, sent};
 

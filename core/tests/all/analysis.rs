@@ -1,12 +1,12 @@
 //! Compares the exact Markov chains, evaluated in `f64`, with tables that independent programs
 //! computed.
 
-use rumormill_core::analysis::lockstep::{Between, Lockstep};
-use rumormill_core::analysis::{
+use rumormill_protocols::analysis::lockstep::{Between, Lockstep};
+use rumormill_protocols::analysis::{
     Group, MAX_SIZE, MAX_TARGETS, Reached, Refused, Targets, infect_and_die,
 };
-use rumormill_core::protocols::periodic_gossip::Mode;
-use rumormill_core::protocols::renyi_erdos;
+use rumormill_protocols::protocols::periodic_gossip::Mode;
+use rumormill_protocols::protocols::renyi_erdos;
 
 fn fixed(targets: usize) -> Targets<f64> {
     Targets::fixed(targets).expect("few targets")

@@ -1,11 +1,11 @@
 //! Averaging: exchanges and lost messages, counts and tickets, epochs, and forged messages.
 
-use rumormill_core::protocols::averaging::{
+use rumormill_contract::wire::encode_message;
+use rumormill_contract::{Draw, Effect, Event, Peer, Positions, Script, Ticks};
+use rumormill_protocols::protocols::averaging::{
     Averaged, Averaging, COUNT_LENGTH, Count, Held, MAX_COUNTS, MESSAGE_OVERHEAD, Message, Notice,
     Refusal, Request, Settings, Time, Timer, counts_within,
 };
-use rumormill_core::wire::encode_message;
-use rumormill_core::{Draw, Effect, Event, Peer, Positions, Script, Ticks};
 
 use crate::common::{
     Machine, NoDraw, armed, averaging, disarmed, longest_peer, notices, peer_at, sent, sorted,

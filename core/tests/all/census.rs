@@ -1,16 +1,16 @@
 //! Estimates of the cluster size, from samples and from counts, and their use in a partial view.
 
-use rumormill_core::protocols::averaging::{self, Averaged};
-use rumormill_core::protocols::random_walk;
-use rumormill_core::protocols::rendezvous::Rendezvous;
-use rumormill_core::protocols::sample_and_collide::{
+use rumormill_contract::{Draw, Event, Script, SocketPeer, Ticks};
+use rumormill_protocols::protocols::averaging::{self, Averaged};
+use rumormill_protocols::protocols::random_walk;
+use rumormill_protocols::protocols::rendezvous::Rendezvous;
+use rumormill_protocols::protocols::sample_and_collide::{
     self, Failure, Period, Request, SampleAndCollide,
 };
-use rumormill_core::protocols::system_size::{self, SystemSize};
-use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::stacks::partial_view::{self, LAST_TAG, PartialView};
-use rumormill_core::stacks::size_estimator::{self as size, SizeEstimator};
-use rumormill_core::{Draw, Event, Script, SocketPeer, Ticks};
+use rumormill_protocols::protocols::system_size::{self, SystemSize};
+use rumormill_protocols::stacks::overlay::{self, Overlay};
+use rumormill_protocols::stacks::partial_view::{self, LAST_TAG, PartialView};
+use rumormill_protocols::stacks::size_estimator::{self as size, SizeEstimator};
 
 use crate::common::{
     self, Machine, NoDraw, armed, census, disarmed, notices, overlaid, peer_at, sampling,

@@ -7,7 +7,6 @@ mod failures;
 mod history;
 mod hosted_order;
 mod mail;
-#[cfg(feature = "encryption")]
 mod memory;
 mod misuse;
 mod mtu;
@@ -22,11 +21,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::{
     Config, Endpoint, EndpointBuilder, Event, MAX_MESSAGE, OverlayConfig, Preset, Warning,
 };
-use rumormill_core::{Epoch, SocketPeer};
 
 use crate::counting::allocations;
 

@@ -3,12 +3,12 @@
 mod scheduler;
 mod settings;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::rumor::{Id, Rumor};
-use rumormill_core::wire::{Wire, encode_message};
-use rumormill_core::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::rumor::{Id, Rumor};
+use rumormill_contract::wire::{Wire, encode_message};
+use rumormill_contract::{
     Bias, Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Peer, Positions, Protocol,
     Randomness, SocketPeer, Ticks,
 };
@@ -183,7 +183,7 @@ pub(crate) fn rumor_of<P: Peer>(origin: P, sequence: u64, length: usize) -> Rumo
 pub(crate) fn longest_peer(port: u16) -> SocketPeer {
     use std::net::{IpAddr, Ipv6Addr, SocketAddr};
     let address = SocketAddr::new(IpAddr::V6(Ipv6Addr::from_bits(u128::MAX)), port | 0x8000);
-    SocketPeer::new(address, rumormill_core::Epoch(u64::MAX))
+    SocketPeer::new(address, rumormill_contract::Epoch(u64::MAX))
 }
 
 /// The incarnation `epoch` of the node with this index. Epoch 0 gives its bare address, as for a

@@ -1,7 +1,7 @@
 //! Two layers that manage the same view against each other are detected. `common::scheduler` and
 //! `overlay::group` check after each step that the layers of the built-in stacks do not.
 
-use rumormill_core::{
+use rumormill_contract::{
     Change, Context, MAX_CHANGES, Never, Peer, Protocol, Route, SocketPeer, stack, wire_by_serde,
 };
 use serde::{Deserialize, Serialize};

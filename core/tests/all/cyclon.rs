@@ -3,12 +3,12 @@
 use std::net::{Ipv6Addr, SocketAddr};
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::cyclon::{
+use rumormill_contract::wire::encode_message;
+use rumormill_contract::{Draw, Effect, Epoch, Event, Peer, Positions, Script, SocketPeer, Ticks};
+use rumormill_protocols::protocols::cyclon::{
     Cyclon, Entries, Entry, MAX_LENGTH, Message, Mode, Notice, Period, Refusal, Settings,
     entries_within,
 };
-use rumormill_core::wire::encode_message;
-use rumormill_core::{Draw, Effect, Epoch, Event, Peer, Positions, Script, SocketPeer, Ticks};
 
 use crate::common::{Machine, NoDraw, armed, notices, peer_at, sent, shuffling, sorted, source};
 

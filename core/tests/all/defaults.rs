@@ -1,10 +1,10 @@
 //! The default settings of the paper's algorithms keep what their documentation promises.
 
-use rumormill_core::Ticks;
-use rumormill_core::protocols::{cyclon, neighbor_management, random_walk, renyi_erdos};
-use rumormill_core::rumor::RUMOR_OVERHEAD;
-use rumormill_core::stacks::overlay;
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
+use rumormill_contract::Ticks;
+use rumormill_contract::rumor::RUMOR_OVERHEAD;
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
+use rumormill_protocols::protocols::{cyclon, neighbor_management, random_walk, renyi_erdos};
+use rumormill_protocols::stacks::overlay;
 
 const PERIOD: Ticks = Ticks(1000);
 

@@ -4,14 +4,14 @@ use std::iter;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::driver::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Epoch, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::driver::{
     Driver, DriverConfig, DriverError, Dropped, Loss, Mismatch, Recording, Refused,
 };
-use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
-use rumormill_core::seen::Memory;
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Bias, Epoch, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
 
 use crate::counting::allocations;
 
@@ -36,7 +36,7 @@ fn driver(config: &DriverConfig, number: u8, size: u8) -> Result<Driver<Machine>
 fn configs() -> impl Iterator<Item = DriverConfig> {
     let mut keyed = DriverConfig::default();
     keyed.keys = Some("07".repeat(32).parse().expect("a key"));
-    iter::once(DriverConfig::default()).chain(cfg!(feature = "encryption").then_some(keyed))
+    iter::once(DriverConfig::default()).chain([keyed])
 }
 
 struct Network {

@@ -1,22 +1,24 @@
 //! Hashes of seeded runs, which must be the same on every platform. A hash changes with the
 //! behaviour or the trace format. If the change is intended, enter the new hash.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::adoption::{self, Adoption};
-use rumormill_core::protocols::averaging::{self, Averaging};
-use rumormill_core::protocols::cyclon::{self, Cyclon};
-use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
-use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::protocols::reach::RecipientSet;
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::protocols::search::{self, Search};
-use rumormill_core::protocols::streams::{self, Streams};
-use rumormill_core::rumor::Id;
-use rumormill_core::stacks::delivery::{self, Delivery};
-use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::{Neighborhood, Node, Protocol};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Id;
+use rumormill_contract::{Neighborhood, Node, Protocol};
+use rumormill_protocols::protocols::adoption::{self, Adoption};
+use rumormill_protocols::protocols::averaging::{self, Averaging};
+use rumormill_protocols::protocols::cyclon::{self, Cyclon};
+use rumormill_protocols::protocols::membership::{self, Membership, Profile};
+use rumormill_protocols::protocols::neighbor_management::{self, NeighborManagement};
+use rumormill_protocols::protocols::periodic_gossip::{
+    self, Mode, PeriodicGossip, Removal, Response,
+};
+use rumormill_protocols::protocols::random_walk::{self, RandomWalk};
+use rumormill_protocols::protocols::reach::RecipientSet;
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
+use rumormill_protocols::protocols::search::{self, Search};
+use rumormill_protocols::protocols::streams::{self, Streams};
+use rumormill_protocols::stacks::delivery::{self, Delivery};
+use rumormill_protocols::stacks::overlay::{self, Overlay};
 
 use crate::common::{
     self, flood, gossip, mongering, overlaid, run_recorded, shuffling, view, walking,

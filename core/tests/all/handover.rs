@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::unstable::handover::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::wire::{Reader, Wire, encode_message};
+use rumormill_contract::{Event, Ticks};
+use rumormill_protocols::protocols::handover::{
     Answer, Chunk, Envelope, Handover, Leg, MAX_STATE, Message, Notice, Origin, Pass, Position,
     Request, Settings, Timer, View,
 };
-use rumormill_core::wire::{Reader, Wire, encode_message};
-use rumormill_core::{Event, Ticks};
 
 use crate::common::{Machine, NoDraw, armed, disarmed, notices, sent};
 

@@ -1,7 +1,7 @@
 //! Expected floods, compared with measurements of an independent program, and plans for a recall.
 
-use rumormill_core::analysis::horizon::{Flood, Hop, Links, Refused, tree};
-use rumormill_core::analysis::recall::{
+use rumormill_protocols::analysis::horizon::{Flood, Hop, Links, Refused, tree};
+use rumormill_protocols::analysis::recall::{
     Infeasible, Limits, Overlay, Plan, RequiredRecall, holders, needed, plan,
 };
 

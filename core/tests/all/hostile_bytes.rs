@@ -2,18 +2,18 @@
 //! file.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::cyclon::{self, MAX_LENGTH};
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{MAX_PAYLOAD, Rumor};
+use rumormill_contract::trace::replay;
+use rumormill_contract::wire::{Header, Label, Malformed, Wire, decode_frame, encode_frame};
+use rumormill_contract::{Epoch, Neighborhood, Node, Protocol, SocketPeer};
+use rumormill_protocols::protocols::cyclon::{self, MAX_LENGTH};
+use rumormill_protocols::protocols::periodic_gossip::{
     MAX_RUMORS, Message, Mode, PeriodicGossip, Request, Verdict,
 };
-use rumormill_core::protocols::random_walk::{self, MAX_PATH};
-use rumormill_core::protocols::search::{self, MAX_RESULTS};
-use rumormill_core::rumor::{MAX_PAYLOAD, Rumor};
-use rumormill_core::stacks::overlay::{self, Overlay};
-use rumormill_core::trace::replay;
-use rumormill_core::wire::{Header, Label, Malformed, Wire, decode_frame, encode_frame};
-use rumormill_core::{Epoch, Neighborhood, Node, Protocol, SocketPeer};
+use rumormill_protocols::protocols::random_walk::{self, MAX_PATH};
+use rumormill_protocols::protocols::search::{self, MAX_RESULTS};
+use rumormill_protocols::stacks::overlay::{self, Overlay};
 
 use crate::common::{gossip, longest_peer, overlaid, rumor, rumor_of, run_recorded, view};
 use crate::counting::allocations;

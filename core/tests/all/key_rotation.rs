@@ -1,11 +1,11 @@
 //! Single steps of key rotation that its small checked worlds do not reach.
 
-use rumormill_core::keys::{KeyId, MAX_KEYS};
-use rumormill_core::protocols::key_rotation::{
+use rumormill_contract::{Event, Ticks};
+use rumormill_protocols::keys::{KeyId, MAX_KEYS};
+use rumormill_protocols::protocols::key_rotation::{
     Change, Command, KeyRotation, MAX_OPERATIONS, MemberKeys, Message, Notice, OperationId, Reply,
     Request, Storage, Task, Timer,
 };
-use rumormill_core::{Event, Ticks};
 
 use crate::common::{Machine, NoDraw, notices, sent};
 

@@ -1,10 +1,10 @@
 //! Single steps of the life cycle, for the rules that its suites do not reach.
 
-use rumormill_core::unstable::lifecycle::{
+use rumormill_contract::{Effect, Event, SocketPeer, Ticks};
+use rumormill_protocols::protocols::lifecycle::{
     Lifecycle, List, Listed, Message, Notice, Recall, Request, Role, Settings, Stage, Status,
     Timer, Trust, Work,
 };
-use rumormill_core::{Effect, Event, SocketPeer, Ticks};
 
 use crate::common::{Machine, NoDraw, armed, notices, peer_at, sent};
 

@@ -7,11 +7,11 @@ mod wire;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rumormill_core::protocols::map::{Map, Message, Replica, Request, Settings, Timer, Write};
-use rumormill_core::{Event, SocketPeer, Ticks};
+use group::Group;
+use rumormill_contract::{Event, SocketPeer, Ticks};
+use rumormill_protocols::protocols::map::{Map, Message, Replica, Request, Settings, Timer, Write};
 
 use crate::common::{Machine, peer_at, sent, source};
-use group::Group;
 
 fn check(seeds: Range<u64>) {
     let mut covered = BTreeSet::new();

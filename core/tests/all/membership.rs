@@ -16,7 +16,7 @@ mod settings;
 mod steps;
 mod wire;
 
-use rumormill_core::protocols::membership::Settings;
+use rumormill_protocols::protocols::membership::Settings;
 
 /// Settings with small limits, with which the start draws no random number.
 pub(crate) fn small() -> Settings {

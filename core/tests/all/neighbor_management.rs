@@ -1,9 +1,9 @@
 //! Neighbour management: pings, replacements, and nodes that leave.
 
-use rumormill_core::protocols::neighbor_management::{
+use rumormill_contract::{Draw, Effect, Event, Peer, Positions, Script, SocketPeer, Ticks};
+use rumormill_protocols::protocols::neighbor_management::{
     Message, NeighborManagement, Notice, Period, Refusal, Request, Settings,
 };
-use rumormill_core::{Draw, Effect, Event, Peer, Positions, Script, SocketPeer, Ticks};
 
 use crate::common::{Machine, NoDraw, armed, managed, notices, peer_at, sent, sorted};
 
@@ -19,7 +19,7 @@ fn among<P: Peer>(me: P, neighbors: &[P], contacts: &[P], settings: Settings) ->
 
 /// Two layers over the same view.
 mod managers {
-    use rumormill_core::{Never, Route, stack};
+    use rumormill_contract::{Never, Route, stack};
 
     use super::{NeighborManagement, Notice, Peer};
 

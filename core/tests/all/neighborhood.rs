@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use rumormill_core::{
+use rumormill_contract::{
     Change, Context, Epoch, Event, MAX_CHANGES, Neighborhood, Never, NotAdded, Peer, Protocol,
     Route, SocketPeer, Ticks, stack, wire_by_serde,
 };

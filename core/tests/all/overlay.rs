@@ -7,9 +7,9 @@ mod searches;
 mod view_poisoning;
 mod without_adoption;
 
-use rumormill_core::protocols::adoption;
-use rumormill_core::stacks::overlay::{Message, Overlay};
-use rumormill_core::{Node, Peer};
+use rumormill_contract::{Node, Peer};
+use rumormill_protocols::protocols::adoption;
+use rumormill_protocols::stacks::overlay::{Message, Overlay};
 
 type Process<P> = Node<P, Overlay<P>>;
 

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{MAX_PAYLOAD, Notice, PayloadTooLong, RUMOR_OVERHEAD, Rumor};
+use rumormill_contract::util::seen::{Memory, Refusal};
+use rumormill_contract::wire::{Header, Label, Wire, encode_frame};
+use rumormill_contract::{
+    Bias, Draw, Effect, Epoch, Event, MAX_FANOUT, Peer, Randomness, Script, SocketPeer, Ticks,
+};
+use rumormill_protocols::protocols::periodic_gossip::{
     Interest, MAX_RUMORS, MIN_MESSAGE, Message, Mode, Period, PeriodicGossip, Removal, Request,
     Response, Settings, Verdict,
-};
-use rumormill_core::rumor::{MAX_PAYLOAD, Notice, PayloadTooLong, RUMOR_OVERHEAD, Rumor};
-use rumormill_core::seen::{Memory, Refusal};
-use rumormill_core::wire::{Header, Label, Wire, encode_frame};
-use rumormill_core::{
-    Bias, Draw, Effect, Epoch, Event, MAX_FANOUT, Peer, Randomness, Script, SocketPeer, Ticks,
 };
 
 use crate::common::{

@@ -2,15 +2,15 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::random_walk::{
-    Distance, Failure, Hop, MAX_PATH, Message, Mode, Notice, Period, RandomWalk, Refusal, Request,
-    Settings, Walk,
-};
-use rumormill_core::wire::{
+use rumormill_contract::wire::{
     DEFAULT_MAX_DATAGRAM, Header, Label, MAX_LABEL, decode_frame, encode_frame,
 };
-use rumormill_core::{
+use rumormill_contract::{
     Bias, Draw, Effect, Epoch, Event, Peer, Positions, Script, SocketPeer, Ticks,
+};
+use rumormill_protocols::protocols::random_walk::{
+    Distance, Failure, Hop, MAX_PATH, Message, Mode, Notice, Period, RandomWalk, Refusal, Request,
+    Settings, Walk,
 };
 
 use crate::common::{

@@ -4,9 +4,9 @@ mod group;
 mod indirect;
 mod steps;
 
-use rumormill_core::Ticks;
-use rumormill_core::protocols::reach::Settings;
-use rumormill_core::reach::{Goal, Millionths};
+use rumormill_contract::Ticks;
+use rumormill_contract::reach::{Goal, Millionths};
+use rumormill_protocols::protocols::reach::Settings;
 
 /// Settings for ticks of a millisecond. The key is always 0, so that it needs no draw.
 pub(crate) fn settings() -> Settings {

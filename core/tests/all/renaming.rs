@@ -3,29 +3,31 @@
 use std::borrow::Cow;
 use std::cell::RefCell;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::adoption::{self, Adoption};
-use rumormill_core::protocols::averaging::{self, Averaging};
-use rumormill_core::protocols::cyclon::{self, Cyclon};
-use rumormill_core::protocols::map::{self, Map, Replica, Spread, Write};
-use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
-use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::protocols::reach::RecipientSet;
-use rumormill_core::protocols::rendezvous::{self, Rendezvous};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::protocols::search::{self, Search};
-use rumormill_core::protocols::streams::{self, Streams};
-use rumormill_core::rand::RngExt;
-use rumormill_core::reach::{Goal, Millionths};
-use rumormill_core::rumor::Id;
-use rumormill_core::stacks::delivery::{self, Delivery};
-use rumormill_core::stacks::overlay::Overlay;
-use rumormill_core::stacks::partial_view::{self, PartialView};
-use rumormill_core::stacks::size_estimator::SizeEstimator;
-use rumormill_core::trace::{Record, ReplayError, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::reach::{Goal, Millionths};
+use rumormill_contract::rumor::Id;
+use rumormill_contract::trace::{Record, ReplayError, replay};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
+use rumormill_protocols::protocols::adoption::{self, Adoption};
+use rumormill_protocols::protocols::averaging::{self, Averaging};
+use rumormill_protocols::protocols::cyclon::{self, Cyclon};
+use rumormill_protocols::protocols::map::{self, Map, Replica, Spread, Write};
+use rumormill_protocols::protocols::membership::{self, Membership, Profile};
+use rumormill_protocols::protocols::neighbor_management::{self, NeighborManagement};
+use rumormill_protocols::protocols::periodic_gossip::{
+    self, Mode, PeriodicGossip, Removal, Response,
+};
+use rumormill_protocols::protocols::random_walk::{self, RandomWalk};
+use rumormill_protocols::protocols::reach::RecipientSet;
+use rumormill_protocols::protocols::rendezvous::{self, Rendezvous};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
+use rumormill_protocols::protocols::search::{self, Search};
+use rumormill_protocols::protocols::streams::{self, Streams};
+use rumormill_protocols::stacks::delivery::{self, Delivery};
+use rumormill_protocols::stacks::overlay::Overlay;
+use rumormill_protocols::stacks::partial_view::{self, PartialView};
+use rumormill_protocols::stacks::size_estimator::SizeEstimator;
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
 
 use crate::common::{

@@ -1,7 +1,7 @@
 //! Single steps of the rendezvous.
 
-use rumormill_core::protocols::rendezvous::{Message, Notice, Rendezvous, Request, Timer};
-use rumormill_core::{Effect, Event, Ticks};
+use rumormill_contract::{Effect, Event, Ticks};
+use rumormill_protocols::protocols::rendezvous::{Message, Notice, Rendezvous, Request, Timer};
 
 use crate::common::{Machine, notices, sent, source};
 

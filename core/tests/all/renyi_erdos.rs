@@ -1,10 +1,10 @@
 //! Rényi-Erdős broadcast, line by line.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::renyi_erdos::{Fanout, Period, RenyiErdos, Request, Settings};
-use rumormill_core::rumor::{Notice, PayloadTooLong};
-use rumormill_core::seen::{Memory, Refusal};
-use rumormill_core::{Bias, Event, MAX_FANOUT, Ticks};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{Notice, PayloadTooLong};
+use rumormill_contract::util::seen::{Memory, Refusal};
+use rumormill_contract::{Bias, Event, MAX_FANOUT, Ticks};
+use rumormill_protocols::protocols::renyi_erdos::{Fanout, Period, RenyiErdos, Request, Settings};
 
 use crate::common::{Machine, NoDraw, armed, flood, notices, rumor, sent, source};
 

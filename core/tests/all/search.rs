@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::search::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Id;
+use rumormill_contract::wire::{Header, Label, decode_frame, encode_frame};
+use rumormill_contract::{Draw, Effect, Epoch, Event, Peer, Positions, Script, SocketPeer, Ticks};
+use rumormill_protocols::protocols::search::{
     Failure, MAX_QUERY, MAX_RESULT, MAX_RESULTS, Message, Mode, Notice, Period, Refusal, Request,
     Search, Settings, Way,
 };
-use rumormill_core::rumor::Id;
-use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
-use rumormill_core::{Draw, Effect, Epoch, Event, Peer, Positions, Script, SocketPeer, Ticks};
 
 use crate::common::{
     self, Machine, NoDraw, armed, notices, peer_at, searching, sent, sorted, source,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use proptest::prelude::*;
-use rumormill_core::rumor::Id;
-use rumormill_core::seen::{Memory, Refusal, Seen, WINDOW};
+use rumormill_contract::rumor::Id;
+use rumormill_contract::util::seen::{Memory, Refusal, Seen, WINDOW};
 
 /// A model of the documented behaviour, with sets.
 struct Reference {

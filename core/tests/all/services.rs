@@ -3,15 +3,17 @@
 use std::fmt::Debug;
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::gauges::{self, Gauges, Value};
-use rumormill_core::protocols::queries::{self, Queries};
-use rumormill_core::protocols::topics::{self, Topics};
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::subject::{InvalidSubject, Pattern, Subject};
-use rumormill_core::wire::{Header, Label, Wire, decode_frame, encode_frame, encode_header};
-use rumormill_core::{Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Protocol, Ticks};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::subject::{InvalidSubject, Pattern, Subject};
+use rumormill_contract::wire::{Header, Label, Wire, decode_frame, encode_frame, encode_header};
+use rumormill_contract::{
+    Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Protocol, Ticks,
+};
+use rumormill_protocols::protocols::gauges::{self, Gauges, Value};
+use rumormill_protocols::protocols::queries::{self, Queries};
+use rumormill_protocols::protocols::topics::{self, Topics};
 
 #[test]
 fn an_invalid_name_is_refused_with_its_cause() {

@@ -2,15 +2,15 @@
 
 use std::marker::PhantomData;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::fixed_size::{self, FixedSize};
-use rumormill_core::protocols::renyi_erdos::{self, Fanout, RenyiErdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::wire::{Header, Label, Malformed, decode_frame, encode_frame};
-use rumormill_core::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::wire::{Header, Label, Malformed, decode_frame, encode_frame};
+use rumormill_contract::{
     Context, Effect, Epoch, Event, MAX_REQUESTS, Never, Peer, Protocol, Route, Ticks, stack,
     wire_by_serde,
 };
+use rumormill_protocols::protocols::fixed_size::{self, FixedSize};
+use rumormill_protocols::protocols::renyi_erdos::{self, Fanout, RenyiErdos};
 use serde::{Deserialize, Serialize};
 
 use crate::common::{Machine, NoDraw, flood, notices, rumor, sent, source};

@@ -1,16 +1,16 @@
 //! The standard stack over a list of members.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::membership::{self, Kind, Membership, Profile, Record, State};
-use rumormill_core::protocols::renyi_erdos::Fanout;
-use rumormill_core::protocols::search::{self, Search};
-use rumormill_core::protocols::streams;
-use rumormill_core::stacks::delivery::Delivery;
-use rumormill_core::stacks::provider::{self, Provider};
-use rumormill_core::stacks::standard::{Message, Notice, Request, Standard, Timer};
-use rumormill_core::stacks::{delivery, overlay, partial_view};
-use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
-use rumormill_core::{Epoch, Event, Peer, SocketPeer, Ticks};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::wire::{Header, Label, decode_frame, encode_frame};
+use rumormill_contract::{Epoch, Event, Peer, SocketPeer, Ticks};
+use rumormill_protocols::protocols::membership::{self, Kind, Membership, Profile, Record, State};
+use rumormill_protocols::protocols::renyi_erdos::Fanout;
+use rumormill_protocols::protocols::search::{self, Search};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery::{self, Delivery};
+use rumormill_protocols::stacks::provider::{self, Provider};
+use rumormill_protocols::stacks::standard::{Message, Notice, Request, Standard, Timer};
+use rumormill_protocols::stacks::{overlay, partial_view};
 
 use crate::common::{Machine, notices, peer_at, sent, source};
 
@@ -46,7 +46,7 @@ fn news<P: Peer>(members: impl IntoIterator<Item = P>) -> Message<P> {
 
 /// A message of a node that has an overlay.
 fn ping<P: Peer>() -> Message<P> {
-    let ping = rumormill_core::protocols::neighbor_management::Message::Ping;
+    let ping = rumormill_protocols::protocols::neighbor_management::Message::Ping;
     let ping = partial_view::Message::Overlay(overlay::Message::Neighbors(ping));
     Message::Neighbors(provider::Message::Overlay(ping))
 }
@@ -62,7 +62,7 @@ fn members_are_neighbours_and_broadcast_learns_their_number() {
     assert_eq!(streams.fanout(), Fanout::reaching(4, MARGIN));
     let effects = machine.ask(Request::broadcast(Bytes::from_static(b"a")));
     let is_part = |message: &Message<u32>| {
-        use rumormill_core::stacks::delivery::Message::Streams;
+        use rumormill_protocols::stacks::delivery::Message::Streams;
         matches!(message, Message::Delivery(Streams(streams::Message::Part { .. })))
     };
     assert!(sent(&effects).iter().any(|(_, message)| is_part(message)), "{effects:?}");

@@ -3,16 +3,17 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::periodic_gossip::{self, Message, Mode, PeriodicGossip};
-use rumormill_core::protocols::random_walk;
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::rumor::{Notice, Rumor};
-use rumormill_core::seen::Memory;
-use rumormill_core::stacks::overlay::{Overlay, Request, Settings};
-use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
-use rumormill_core::{
-    Effect, Effects, Epoch, Event, Neighborhood, Node, Peer, Protocol, SocketPeer, bytes::Bytes,
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{Notice, Rumor};
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::wire::{Header, Label, decode_frame, encode_frame};
+use rumormill_contract::{
+    Effect, Effects, Epoch, Event, Neighborhood, Node, Peer, Protocol, SocketPeer,
 };
+use rumormill_protocols::protocols::periodic_gossip::{self, Message, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::random_walk;
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
+use rumormill_protocols::stacks::overlay::{Overlay, Request, Settings};
 
 use crate::common::{flood, gossip, overlaid, rumor_of, source, view};
 use crate::counting::allocations;

@@ -11,8 +11,8 @@ mod steps;
 mod unread;
 mod wire;
 
-use rumormill_core::Ticks;
-use rumormill_core::protocols::streams::{PART_OVERHEAD, Settings};
+use rumormill_contract::Ticks;
+use rumormill_protocols::protocols::streams::{PART_OVERHEAD, Settings};
 
 /// Settings for ticks of a millisecond, with a store that holds the longest message.
 pub(crate) fn settings() -> Settings {

@@ -2,11 +2,11 @@
 
 use std::cell::Cell;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::trace::{Difference, Record, ReplayError, Replayed, Title, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::trace::{Difference, Record, ReplayError, Replayed, Title, replay};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol};
+use rumormill_protocols::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 use serde::{Deserialize, Serialize};
 
 use crate::common::{flood, gossip, run_recorded};

@@ -1,20 +1,20 @@
 //! Frames: encoded messages are decoded again, and decoded messages respect all limits.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::averaging::{self, MAX_COUNTS};
-use rumormill_core::protocols::cyclon::{self, Entry, MAX_LENGTH};
-use rumormill_core::protocols::periodic_gossip::{self, MAX_RUMORS, Message, Verdict};
-use rumormill_core::protocols::random_walk::{self, Hop, MAX_PATH, Mode, Walk};
-use rumormill_core::protocols::search::{self, MAX_QUERY, MAX_RESULT, MAX_RESULTS, Way};
-use rumormill_core::protocols::{adoption, neighbor_management};
-use rumormill_core::rumor::{Id, MAX_PAYLOAD, Rumor};
-use rumormill_core::stacks::overlay;
-use rumormill_core::wire::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{Id, MAX_PAYLOAD, Rumor};
+use rumormill_contract::wire::{
     Header, Label, MAGIC, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, VERSION, Wire, decode_frame,
     encode_frame,
 };
-use rumormill_core::{Epoch, Never, Peer, SocketPeer};
+use rumormill_contract::{Epoch, Never, Peer, SocketPeer};
+use rumormill_protocols::protocols::averaging::{self, MAX_COUNTS};
+use rumormill_protocols::protocols::cyclon::{self, Entry, MAX_LENGTH};
+use rumormill_protocols::protocols::periodic_gossip::{self, MAX_RUMORS, Message, Verdict};
+use rumormill_protocols::protocols::random_walk::{self, Hop, MAX_PATH, Mode, Walk};
+use rumormill_protocols::protocols::search::{self, MAX_QUERY, MAX_RESULT, MAX_RESULTS, Way};
+use rumormill_protocols::protocols::{adoption, neighbor_management};
+use rumormill_protocols::stacks::overlay;
 
 use crate::common::{self, longest_peer};
 
@@ -360,7 +360,7 @@ fn the_macro_works_beside_an_alias_of_result() {
 
     #[derive(PartialEq, Debug, serde::Serialize, serde::Deserialize)]
     struct Ping(u8);
-    rumormill_core::wire_by_serde!(Ping);
+    rumormill_contract::wire_by_serde!(Ping);
 
     let decoded: Result = Ping::decode(&mut Reader::new(&vec![7].into()));
     assert_eq!(decoded, Ok(Ping(7)));

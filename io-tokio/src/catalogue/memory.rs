@@ -3,7 +3,7 @@
 use std::io::{self, BufRead};
 
 use bytes::Bytes;
-use rumormill_core::protocols::search::{MAX_RESULT, MAX_RESULTS};
+use rumormill_protocols::protocols::search::{MAX_RESULT, MAX_RESULTS};
 use serde::Serialize;
 
 use super::words::{Words, fold};

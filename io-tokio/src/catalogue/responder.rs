@@ -1,7 +1,7 @@
 //! Answers search queries from a catalogue, on behalf of the search protocol's state machine.
 
-use rumormill_core::Peer;
-use rumormill_core::protocols::search::{Notice, Request};
+use rumormill_contract::Peer;
+use rumormill_protocols::protocols::search::{Notice, Request};
 use serde::Serialize;
 
 use super::{Catalogue, Found, QueryError};
@@ -98,10 +98,10 @@ impl<C: Catalogue> QueryResponder<C> {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "search"))]
 mod tests {
-    use rumormill_core::bytes::Bytes;
-    use rumormill_core::rumor::Id;
+    use rumormill_contract::bytes::Bytes;
+    use rumormill_contract::rumor::Id;
 
     use super::*;
     use crate::catalogue::Memory;

@@ -4,7 +4,7 @@
 //! If a handler panics, the node stops that protocol alone, and [warns](super::Warning::Protocol).
 //!
 //! ```
-//! # mod rumormill { pub use rumormill_core::*; pub use rumormill_tokio::cluster; }
+//! # mod rumormill { pub use {rumormill_contract::{*, util::seen}, rumormill_protocols::protocols, rumormill_tokio::cluster}; }
 //! use rumormill::cluster::{Cluster, MemoryNetwork};
 //! use rumormill::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
 //! use rumormill::{SocketPeer, Ticks, rumor, seen};
@@ -34,8 +34,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use rumormill_contract::{Protocol, SocketPeer};
 pub use rumormill_core::cluster::hosting::*;
-use rumormill_core::{Protocol, SocketPeer};
 use tokio::sync::Mutex;
 
 pub use self::call::ProtocolCall;
@@ -98,7 +98,7 @@ impl Cluster {
 impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
     /// Waits until the protocol has started and has capacity, and then passes it the request. If
     /// the future is dropped during that wait, the request is not made. For a
-    /// [durable](rumormill_core::Durable) protocol, the call then waits until the resulting state
+    /// [durable](rumormill_contract::Durable) protocol, the call then waits until the resulting state
     /// is stored.
     ///
     /// # Errors

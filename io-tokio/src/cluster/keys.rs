@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use rumormill_core::protocols::key_rotation::{Change, OperationId, Storage};
+use rumormill_protocols::protocols::key_rotation::{Change, OperationId, Storage};
 use tokio::sync::watch;
 
 use super::shared::Shared;

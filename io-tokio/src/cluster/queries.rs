@@ -33,8 +33,8 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_core::cluster::endpoint::queueing::submit_query;
 pub use rumormill_core::cluster::queries::*;
-use rumormill_core::unstable::queueing::submit_query;
 use tokio::task::coop;
 use tokio::time::timeout;
 

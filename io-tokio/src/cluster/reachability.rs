@@ -20,8 +20,8 @@
 
 use std::sync::Arc;
 
+use rumormill_core::cluster::endpoint::incompleteness::incompleteness;
 pub use rumormill_core::cluster::reachability::*;
-use rumormill_core::unstable::reachability::incompleteness;
 use tokio::sync::oneshot;
 
 use super::{Cluster, ServiceError};

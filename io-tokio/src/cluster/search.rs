@@ -6,7 +6,8 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use futures_core::Stream;
 use rumormill_core::cluster::Hit;
-use rumormill_core::protocols::search::{Failure, Mode};
+use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_protocols::protocols::search::{Failure, Mode};
 use tokio::sync::mpsc;
 
 use super::Cluster;

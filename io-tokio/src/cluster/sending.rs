@@ -9,10 +9,10 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::Outcome;
+use rumormill_core::cluster::endpoint::queueing::has_confirmation_slot;
 use rumormill_core::cluster::{Recipients, Requirement, SendError};
-use rumormill_core::reach::Outcome;
-use rumormill_core::unstable::queueing::has_confirmation_slot;
 
 use super::Cluster;
 use super::requirement::requirement_setters;

@@ -15,10 +15,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{mem, ptr};
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::hosting::ProtocolCommit;
 use rumormill_core::cluster::{Endpoint, Event, Requirement};
-use rumormill_core::protocols::key_rotation::OperationId;
+use rumormill_protocols::protocols::key_rotation::OperationId;
 use tokio::sync::{self, Notify};
 use tokio::task::JoinSet;
 use tokio::time::Instant;

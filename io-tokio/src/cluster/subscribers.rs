@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::task::{Poll, Waker};
 
+use rumormill_core::cluster::event::messages::Messages;
 use rumormill_core::cluster::{Event, EventQueue};
-use rumormill_core::unstable::events::Messages;
 use tokio::sync::Notify;
 
 /// The size limit of a queue without backpressure, in bytes. This is twice the amount of stored

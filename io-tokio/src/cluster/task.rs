@@ -9,7 +9,7 @@ use std::time::Duration;
 use std::{iter, mem};
 
 use rumormill_core::cluster::Event;
-use rumormill_core::unstable::transmit::Transmits;
+use rumormill_protocols::driver::transmit::Transmits;
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 

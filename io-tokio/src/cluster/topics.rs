@@ -1,6 +1,6 @@
 //! Publish/subscribe: a message goes only to the members that subscribe to its topic.
 //!
-//! Topics and [patterns](rumormill_core::subject) are those of NATS. The messages of one publisher on one topic arrive once and
+//! Topics and [patterns](rumormill_contract::subject) are those of NATS. The messages of one publisher on one topic arrive once and
 //! in order, or the gap is reported with its topic. A subscription also keeps that order across its topics, unless a slow
 //! subscription of the same node pauses only some of these topics. No order is kept between separate subscriptions.
 //!
@@ -31,7 +31,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Poll, Waker, ready};
 
 pub use rumormill_core::cluster::topics::*;
-use rumormill_core::protocols::topics::unstable::Deliveries;
+use rumormill_protocols::protocols::topics::Deliveries;
 
 pub use self::publishing::{ConfirmedPublish, Publish};
 use super::shared::Shared;

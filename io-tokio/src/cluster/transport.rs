@@ -1,6 +1,6 @@
 //! The choice between UDP and TCP.
 
-use rumormill_core::wire::DEFAULT_MAX_DATAGRAM;
+use rumormill_contract::wire::DEFAULT_MAX_DATAGRAM;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;

@@ -11,15 +11,15 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::reach::{Millionths, Reach};
+use rumormill_contract::{CallId, SocketPeer};
+use rumormill_core::cluster::endpoint::queueing::{self, Ticket};
+use rumormill_core::cluster::endpoint::securing;
 use rumormill_core::cluster::gauges::{CollectionId, Stats};
 use rumormill_core::cluster::map::{WatchId, WriteError, WriteId};
 use rumormill_core::cluster::queries::{CallError, QueryId};
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, Requirement, SearchId};
-use rumormill_core::reach::{Millionths, Reach};
-use rumormill_core::unstable::queueing::{self, Ticket};
-use rumormill_core::unstable::securing;
-use rumormill_core::{CallId, SocketPeer};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use super::reachability::Tests;

@@ -4,10 +4,10 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::Epoch;
-use rumormill_core::driver::{DriverConfig, Loss, Recording};
-use rumormill_core::keys::KeyRing;
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
+use rumormill_contract::Epoch;
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Label};
+use rumormill_protocols::driver::{DriverConfig, Loss, Recording};
+use rumormill_protocols::keys::KeyRing;
 
 use crate::system::epoch_now;
 
@@ -30,15 +30,15 @@ pub struct Config {
     /// The epoch of this process: greater than that of all earlier processes at the same address, and not
     /// [`Epoch::UNKNOWN`].
     pub epoch: Epoch,
-    /// The length of one of the protocol's [`Ticks`](rumormill_core::Ticks), not zero. Timers have a resolution
+    /// The length of one of the protocol's [`Ticks`](rumormill_contract::Ticks), not zero. Timers have a resolution
     /// of a millisecond.
     pub tick: Duration,
     /// The largest datagram that is sent or accepted, in bytes, from
-    /// [`MIN_DATAGRAM`](rumormill_core::driver::MIN_DATAGRAM) to
-    /// [`MAX_DATAGRAM`](rumormill_core::driver::MAX_DATAGRAM). All nodes of a cluster need the same
+    /// [`MIN_DATAGRAM`](rumormill_protocols::driver::MIN_DATAGRAM) to
+    /// [`MAX_DATAGRAM`](rumormill_protocols::driver::MAX_DATAGRAM). All nodes of a cluster need the same
     /// limit: a node drops longer datagrams, and their sender does not notice it.
     ///
-    /// Encryption adds [`OVERHEAD`](rumormill_core::driver::session::OVERHEAD) bytes, which are not part of this limit.
+    /// Encryption adds [`OVERHEAD`](rumormill_protocols::driver::session::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
     /// The seed of the state machine's random draws and of the phases of its timers. The nodes of a cluster need
     /// different seeds; otherwise their draws are not independent.
@@ -46,10 +46,10 @@ pub struct Config {
     /// Injected packet loss, for experiments.
     pub loss: Loss,
     /// The capacity of the request queue; 0 means 1. One more request is held while the protocol has no capacity for it
-    /// ([`Protocol::has_room`](rumormill_core::Protocol::has_room)).
+    /// ([`Protocol::has_room`](rumormill_contract::Protocol::has_room)).
     pub requests: usize,
     /// The capacity of the notice queue; 0 means 1. Further notices are dropped and counted
-    /// ([`Work::missed`](rumormill_core::driver::Work::missed)).
+    /// ([`Work::missed`](rumormill_protocols::driver::Work::missed)).
     ///
     /// While the queue is more than half full, the node pauses reading its socket, so that the
     /// application can catch up. A pause lasts 100 ms, and is extended while the application keeps

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use rumormill_core::driver::Counters;
-use rumormill_core::{Node, Protocol, SocketPeer};
+use rumormill_contract::{Node, Protocol, SocketPeer};
+use rumormill_protocols::driver::Counters;
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};

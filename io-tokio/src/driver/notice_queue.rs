@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::driver::Counters;
+use rumormill_protocols::driver::Counters;
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::time::{Instant, timeout_at};
 

@@ -3,10 +3,10 @@
 use std::io;
 use std::time::Duration;
 
-use rumormill_core::driver::{Counters, Driver, DriverError};
-use rumormill_core::keys::KeyRing;
-use rumormill_core::wire::Wire;
-use rumormill_core::{Node, Protocol, SocketPeer};
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{Node, Protocol, SocketPeer};
+use rumormill_protocols::driver::{Counters, Driver, DriverError};
+use rumormill_protocols::keys::KeyRing;
 use tokio::runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
@@ -81,11 +81,11 @@ impl Bound {
         Ok(Self { config, keys: None, udp, peer, runtime })
     }
 
-    /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_core::driver::session)). All nodes of a
+    /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_protocols::driver::session)). All nodes of a
     /// cluster need the same keys, or none.
     ///
     /// # Errors
-    /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`](rumormill_core::driver::MAX_DATAGRAM).
+    /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`](rumormill_protocols::driver::MAX_DATAGRAM).
     pub fn with_keys(self, keys: impl Into<Option<KeyRing>>) -> Result<Self, SpawnError> {
         let keys = keys.into();
         check(&self.config, keys.clone())?;

@@ -6,9 +6,9 @@
 use std::time::Duration;
 use std::{future, io};
 
-use rumormill_core::driver::{Counters, Driver};
-use rumormill_core::wire::Wire;
-use rumormill_core::{Node, Protocol, SocketPeer};
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{Node, Protocol, SocketPeer};
+use rumormill_protocols::driver::{Counters, Driver};
 use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::{Instant, sleep_until};

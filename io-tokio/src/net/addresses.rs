@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, SocketAddr, SocketAddrV6, UdpSocket};
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 
 /// A seed or an advertised address that is unusable with the bind address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]

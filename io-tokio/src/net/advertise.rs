@@ -6,7 +6,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-use rumormill_core::unstable::text::printable;
+use rumormill_contract::util::text::printable;
 
 pub use self::host_name::AdvertisedNameError;
 use super::network::{Interface, Network};

@@ -3,9 +3,9 @@
 use std::io;
 use std::net::SocketAddr;
 
-use rumormill_core::driver::session::OVERHEAD;
-use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::driver::session::OVERHEAD;
+use rumormill_protocols::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use rumormill_core::cluster::Warning;
-use rumormill_core::driver::{MAX_DATAGRAM, SendFailure, Transmit};
+use rumormill_protocols::driver::{MAX_DATAGRAM, SendFailure, Transmit};
 use tokio::time::{Instant, sleep_until};
 
 use super::udp;

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::Epoch;
+use rumormill_contract::Epoch;
 use tokio::time::Instant;
 
 pub(crate) use self::directory::MemoryDirectory;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{io, thread};
 
-use rumormill_core::Epoch;
+use rumormill_contract::Epoch;
 use rumormill_core::cluster::Warning;
-use rumormill_core::driver::{SendFailure, Transmit};
+use rumormill_protocols::driver::{SendFailure, Transmit};
 use tokio::sync::oneshot;
 
 use super::batch::Batch;

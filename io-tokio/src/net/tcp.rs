@@ -30,7 +30,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
-use rumormill_core::driver::{SendFailure, Transmit};
+use rumormill_protocols::driver::{SendFailure, Transmit};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 

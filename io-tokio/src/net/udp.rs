@@ -10,7 +10,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Once;
 
 use quinn_udp::{RecvMeta, UdpSocketState};
-use rumormill_core::driver::{SendFailure, Transmit};
+use rumormill_protocols::driver::{SendFailure, Transmit};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
@@ -286,7 +286,7 @@ pub(crate) fn speaks_ipv4(address: SocketAddr) -> bool {
 /// Converts `to` into the form that a socket bound to `own` needs.
 ///
 /// For an IPv6 socket, IPv4 addresses become IPv4-mapped addresses. Link-local addresses get the
-/// scope id of `own`, since a [`SocketPeer`](rumormill_core::SocketPeer) carries none.
+/// scope id of `own`, since a [`SocketPeer`](rumormill_contract::SocketPeer) carries none.
 pub(crate) fn destination(own: SocketAddr, to: SocketAddr) -> SocketAddr {
     match (own, to) {
         (SocketAddr::V6(_), SocketAddr::V4(to)) => {
@@ -387,7 +387,7 @@ mod tests {
     #[tokio::test]
     async fn a_datagram_above_the_mtu_is_fragmented() -> io::Result<()> {
         let mut udp = Udp::bind(address("[::1]:0")).await?;
-        let datagram = vec![7; rumormill_core::driver::MAX_DATAGRAM];
+        let datagram = vec![7; rumormill_protocols::driver::MAX_DATAGRAM];
         udp.send(udp.address(), &datagram, None)?;
         assert_eq!(received(&mut udp).await?.1, datagram);
         Ok(())

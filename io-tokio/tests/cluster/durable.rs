@@ -10,7 +10,7 @@ mod limit;
 use std::fs;
 use std::path::Path;
 
-use rumormill_core::trace::replay_protocol;
+use rumormill_contract::trace::replay_protocol;
 use rumormill_tokio::cluster::hosting::{ProtocolError, ProtocolHandle};
 use rumormill_tokio::cluster::{Cluster, ClusterBuilder, JoinError, MemoryNetwork, StartError};
 use tempfile::tempdir;

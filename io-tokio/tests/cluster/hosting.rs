@@ -4,11 +4,12 @@ use std::iter;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::wire::{Malformed, Reader, Wire, Writer};
-use rumormill_core::{
-    Change, Context, Neighborhood, Never, Protocol, SocketPeer, Ticks, rumor, seen,
+use rumormill_contract::util::seen;
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_contract::{
+    Change, Context, Neighborhood, Never, Protocol, SocketPeer, Ticks, rumor,
 };
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_tokio::cluster::hosting::{Exclusion, Problem, ProtocolError, ProtocolHandle};
 use rumormill_tokio::cluster::{
     Cluster, ClusterBuilder, EndpointBuilder, Event, JoinError, MemoryNetwork, StartError, Warning,

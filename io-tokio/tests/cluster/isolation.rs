@@ -4,9 +4,10 @@ use std::iter;
 use std::panic::catch_unwind;
 use std::time::Duration;
 
-use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Settings};
-use rumormill_core::trace::replay_protocol;
-use rumormill_core::{Change, Ticks, seen};
+use rumormill_contract::trace::replay_protocol;
+use rumormill_contract::util::seen;
+use rumormill_contract::{Change, Ticks};
+use rumormill_protocols::protocols::renyi_erdos::{RenyiErdos, Settings};
 use rumormill_tokio::cluster::hosting::{Problem, ProtocolError};
 use rumormill_tokio::cluster::{All, Cluster, ClusterBuilder, MemoryNetwork, Outcome};
 use tokio::time::{sleep, timeout};

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rumormill_core::protocols::key_rotation::Progress;
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::protocols::key_rotation::Progress;
 use rumormill_tokio::cluster::{
     Cluster, ClusterBuilder, Endpoint, Event, Member, MemoryNetwork, NextKey, RotateOptions,
     Rotation, RotationError,

@@ -1,5 +1,6 @@
 //! Failed members stop counting, but never so that a minority confirms by itself.
 
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_tokio::cluster::{Cluster, ForgetError, MemberState, MemoryNetwork, Outcome};
 use tokio::time::sleep;
 

@@ -1,8 +1,8 @@
 //! Search, size, aggregates and recording.
 
-use rumormill_core::SocketPeer;
-use rumormill_core::stacks::standard::Standard;
-use rumormill_core::trace::{Title, replay};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::trace::{Title, replay};
+use rumormill_protocols::stacks::standard::Standard;
 use rumormill_tokio::catalogue::Memory;
 use rumormill_tokio::cluster::{Cluster, Event, MemoryNetwork, OverlayConfig};
 use tokio::time::sleep;

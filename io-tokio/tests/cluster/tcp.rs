@@ -1,6 +1,7 @@
 //! Clusters over TCP, on the loopback.
 
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_tokio::Key;
 use rumormill_tokio::cluster::testing::Link;
 use rumormill_tokio::cluster::{

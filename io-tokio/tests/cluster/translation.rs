@@ -5,12 +5,12 @@ use std::iter;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rumormill_contract::{Bias, Epoch, SocketPeer};
 use rumormill_core::cluster::{
     Config, Endpoint, Event, MemberState, NotReady, Outcome, Recipients, Requirement, ServiceError,
     Warning,
 };
-use rumormill_core::keys::{Key, KeyRing};
-use rumormill_core::{Bias, Epoch, SocketPeer};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 use crate::support::{config, secs};
 

@@ -6,9 +6,9 @@ use std::iter;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::{Config, Endpoint, Event, MemberState, NotReady, Scheduler, Warning};
-use rumormill_core::keys::{Key, KeyRing};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 use crate::support::{config, secs};
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::{Epoch, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_contract::{Epoch, Neighborhood, Node, SocketPeer, Ticks};
 use rumormill_tokio::driver::{Config, Counters, Handle};
 use tokio::net::UdpSocket;
 

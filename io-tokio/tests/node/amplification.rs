@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::protocols::membership::Membership;
-use rumormill_core::wire::{Header, encode_frame};
-use rumormill_core::{Effect, Effects, Epoch, Event, FromRng, Node, Protocol, SocketPeer};
+use rumormill_contract::wire::{Header, encode_frame};
+use rumormill_contract::{Effect, Effects, Epoch, Event, FromRng, Node, Protocol, SocketPeer};
+use rumormill_protocols::protocols::membership::Membership;
 use rumormill_tokio::KeyRing;
 use rumormill_tokio::driver::{Config, Handle};
 use tokio::time::sleep;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
 use rumormill_tokio::driver::{Config, Handle, RequestError, spawn};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;

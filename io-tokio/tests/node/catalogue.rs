@@ -8,7 +8,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rumormill_core::protocols::search::{MAX_RESULT, MAX_RESULTS};
+use rumormill_protocols::protocols::search::{MAX_RESULT, MAX_RESULTS};
 use rumormill_tokio::catalogue::{Catalogue, Files, LeftOut, Limits, OpenError};
 
 const NOTHING: LeftOut = LeftOut {

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::rumor::Id;
-use rumormill_core::{Bias, SocketPeer};
+use rumormill_contract::rumor::Id;
+use rumormill_contract::{Bias, SocketPeer};
 use rumormill_tokio::cluster::{Cluster, Event, Events, Member, Outcome, Preset, Recipients};
 use tokio::task::{JoinHandle, JoinSet};
 

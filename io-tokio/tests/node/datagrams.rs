@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{Rng, RngExt, SeedableRng};
-use rumormill_core::driver::{Outgoing, Refusals};
-use rumormill_core::protocols::periodic_gossip::{Message, Request};
-use rumormill_core::rumor::{Id, Rumor};
-use rumormill_core::trace::{Replayed, Title, replay};
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, VERSION};
-use rumormill_core::{Effects, Epoch, Event, Neighborhood, Node, Script, SocketPeer, Ticks};
+use rumormill_contract::rumor::{Id, Rumor};
+use rumormill_contract::trace::{Replayed, Title, replay};
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, VERSION};
+use rumormill_contract::{Effects, Epoch, Event, Neighborhood, Node, Script, SocketPeer, Ticks};
+use rumormill_protocols::driver::{Outgoing, Refusals};
+use rumormill_protocols::protocols::periodic_gossip::{Message, Request};
 use rumormill_tokio::driver::{Handle, spawn};
 
 use crate::support::{

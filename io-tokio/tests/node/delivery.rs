@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::protocols::{reach, streams};
-use rumormill_core::stacks::delivery::{Delivery, Notice, Request};
-use rumormill_core::{Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_contract::{Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::protocols::{reach, streams};
+use rumormill_protocols::stacks::delivery::{Delivery, Notice, Request};
 use rumormill_tokio::driver::{Bound, Handle, Notices};
 use tokio::time::{Instant, sleep};
 

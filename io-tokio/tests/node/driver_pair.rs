@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_core::driver::{Driver, DriverConfig};
-use rumormill_core::{Neighborhood, Node, Peer as _, SocketPeer};
+use rumormill_contract::{Neighborhood, Node, Peer as _, SocketPeer};
+use rumormill_protocols::driver::{Driver, DriverConfig};
 
 use crate::parrot::{Notice, Parrot, Request};
 use crate::support::{EPOCH, label};

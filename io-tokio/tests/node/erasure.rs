@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
-use rumormill_core::driver::session::Sessions;
+use rumormill_protocols::driver::session::Sessions;
 
 use crate::driver_pair::peer;
 use crate::support::{label, ring};

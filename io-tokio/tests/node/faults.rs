@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use rumormill_core::wire::DEFAULT_MAX_DATAGRAM;
-use rumormill_core::{Bias, SocketPeer};
+use rumormill_contract::wire::DEFAULT_MAX_DATAGRAM;
+use rumormill_contract::{Bias, SocketPeer};
 use rumormill_tokio::driver::{Config, Counters, Handle, Loss};
 
 use crate::parrot::{Parrot, Request};

@@ -8,7 +8,7 @@ use std::{env, fs};
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{Rng, RngExt, SeedableRng};
-use rumormill_core::wire::VERSION;
+use rumormill_contract::wire::VERSION;
 use rumormill_tokio::cluster::{Cluster, Event, Events};
 use tokio::task::spawn_blocking;
 

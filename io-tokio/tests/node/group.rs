@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::protocols::periodic_gossip::Request;
-use rumormill_core::rumor::{Id, Notice};
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Bias, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_contract::rumor::{Id, Notice};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Bias, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::protocols::periodic_gossip::Request;
 use rumormill_tokio::driver::{Bound, Config, Handle, Loss};
 
 use crate::support::{Gossip, config, gossip, recorded, soon};

@@ -1,9 +1,9 @@
 //! What waits for the handshake, and what the handshake reports when settings differ.
 
 use proptest::prelude::*;
-use rumormill_core::driver::session::Parameters;
-use rumormill_core::driver::{DriverConfig, Mismatch};
-use rumormill_core::wire::Label;
+use rumormill_contract::wire::Label;
+use rumormill_protocols::driver::session::Parameters;
+use rumormill_protocols::driver::{DriverConfig, Mismatch};
 
 use crate::driver_pair::{Host, base_config, peer};
 use crate::parrot::Word;

@@ -2,9 +2,9 @@
 
 use std::net::UdpSocket;
 
-use rumormill_core::SocketPeer;
-use rumormill_core::driver::MAX_DATAGRAM;
-use rumormill_core::driver::session::OVERHEAD;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::MAX_DATAGRAM;
+use rumormill_protocols::driver::session::OVERHEAD;
 use rumormill_tokio::SpawnError;
 use rumormill_tokio::driver::{Bound, Config, Handle, Notices};
 

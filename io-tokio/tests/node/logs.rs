@@ -6,8 +6,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::Once;
 use std::time::Duration;
 
-use rumormill_core::driver::Refusals;
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, VERSION};
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, VERSION};
+use rumormill_protocols::driver::Refusals;
 use rumormill_tokio::driver::spawn;
 use tokio::time::advance;
 use tracing::callsite::rebuild_interest_cache;

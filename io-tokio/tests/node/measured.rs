@@ -6,12 +6,12 @@
 
 use std::time::{Duration, Instant};
 
-use rumormill_core::analysis::delivery::{Group, Plan, plan};
-use rumormill_core::protocols::reach::{self, RecipientSet};
-use rumormill_core::protocols::streams;
-use rumormill_core::reach::{DeliveryRequirement, Outcome};
-use rumormill_core::stacks::delivery::{Delivery, Notice, Request};
-use rumormill_core::{Bias, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_contract::reach::{DeliveryRequirement, Outcome};
+use rumormill_contract::{Bias, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::analysis::delivery::{Group, Plan, plan};
+use rumormill_protocols::protocols::reach::{self, RecipientSet};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery::{Delivery, Notice, Request};
 use rumormill_tokio::driver::{Bound, Config, Handle, Loss, Notices};
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -10,12 +10,12 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use rumormill_core::driver::FrameFilter;
-use rumormill_core::protocols::periodic_gossip::{MAX_RUMORS, Message, Verdict};
-use rumormill_core::rumor::{Id, Notice, Rumor};
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Header};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::rumor::{Id, Notice, Rumor};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Header};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::driver::FrameFilter;
+use rumormill_protocols::protocols::periodic_gossip::{MAX_RUMORS, Message, Verdict};
 use rumormill_tokio::driver::spawn;
 
 use crate::support::{

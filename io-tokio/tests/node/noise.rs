@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
-use rumormill_core::driver::{DriverConfig, Mismatch};
+use rumormill_protocols::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
+use rumormill_protocols::driver::{DriverConfig, Mismatch};
 
 use crate::driver_pair::{Host, base_config, peer};
 use crate::support::ring;

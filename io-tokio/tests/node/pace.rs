@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::{Neighborhood, Node, Ticks};
+use rumormill_contract::{Neighborhood, Node, Ticks};
 use rumormill_tokio::driver::{Config, Handle, Notices, spawn};
 use tokio::time::{Instant, advance};
 

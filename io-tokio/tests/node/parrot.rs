@@ -1,8 +1,8 @@
 //! A protocol that sends words on request and reports those that it receives.
 
 use bytes::Bytes;
-use rumormill_core::wire::{Malformed, Reader, Wire, Writer};
-use rumormill_core::{Change, Context, Peer, Protocol, Ticks};
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_contract::{Change, Context, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::{Change, Epoch, SocketPeer};
+use rumormill_contract::{Change, Epoch, SocketPeer};
 use rumormill_tokio::driver::{Config, Handle, Notices};
 use tokio::time::sleep;
 

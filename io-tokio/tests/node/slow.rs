@@ -4,7 +4,7 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use rumormill_core::Ticks;
+use rumormill_contract::Ticks;
 use rumormill_tokio::driver::{Config, Handle, Notices};
 use tokio::time::{Instant, sleep};
 

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
-use rumormill_core::{Epoch, Neighborhood, Node, SocketPeer};
+use rumormill_contract::{Epoch, Neighborhood, Node, SocketPeer};
+use rumormill_protocols::driver::{MAX_DATAGRAM, MIN_DATAGRAM};
 use rumormill_tokio::driver::{Bound, Config};
 use rumormill_tokio::{Key, KeyRing, SpawnError, epoch_now};
 use tokio::time::sleep;

@@ -4,13 +4,13 @@ use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use rumormill_core::driver::session::{Opened, Sessions};
-use rumormill_core::protocols::membership::{self, Membership, Profile};
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
-use rumormill_core::seen::Memory;
-use rumormill_core::trace::Title;
-use rumormill_core::wire::{Header, Label, Wire, encode_frame};
-use rumormill_core::{Epoch, Neighborhood, Node, Protocol, SocketPeer, Ticks};
+use rumormill_contract::trace::Title;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::wire::{Header, Label, Wire, encode_frame};
+use rumormill_contract::{Epoch, Neighborhood, Node, Protocol, SocketPeer, Ticks};
+use rumormill_protocols::driver::session::{Opened, Sessions};
+use rumormill_protocols::protocols::membership::{self, Membership, Profile};
+use rumormill_protocols::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
 use rumormill_tokio::driver::{Bound, Config, Handle, Recording};
 use rumormill_tokio::{Key, KeyRing};
 

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rumormill_core::trace::{Difference, ReplayError, Title, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, SocketPeer, Ticks};
+use rumormill_contract::trace::{Difference, ReplayError, Title, replay};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol, SocketPeer, Ticks};
 use rumormill_tokio::driver::{Config, Recording, spawn};
 use serde::{Deserialize, Serialize};
 

@@ -1,13 +1,13 @@
 //! What a check may assume about the network: short delays, and links that keep the order.
 
-use rumormill_core::{Peer, Protocol};
+use rumormill_contract::{Peer, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Exploration, ExploreError, Limits, Report};
+use rumormill_engine::world::hosted::MAX_DELIVERIES;
+use rumormill_engine::world::{Evidence, ExecutionError};
 
 use super::model::{HostedWorld, trace_title};
 use super::{CheckError, ClusterCheck, Counterexample, Delays};
-use crate::ModelPeer;
-use crate::explore::{Exploration, ExploreError, Limits, Report};
-use crate::world::hosted::MAX_DELIVERIES;
-use crate::world::{Evidence, ExecutionError};
 
 /// The name under which the starvation of a timer is reported.
 const TIMERS_FIRE: &str = "no timer waits for ever";

@@ -6,7 +6,13 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
+use rumormill_engine::explore::{Exploration, ExploreError, Limits, Property, Verdict, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::hosted::{Failure, Hosting, Violation};
+use rumormill_engine::world::{ExecutionError, WorldError};
+use rumormill_engine::{ModelPeer, panic_message};
 
 use super::liveness::Survey;
 use super::model::{
@@ -15,13 +21,7 @@ use super::model::{
 };
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
-use crate::explore::PropertyKind::{Always, Sometimes};
-use crate::explore::{Exploration, ExploreError, Limits, Property, Verdict, explore};
 use crate::linearizability::HistoryError;
-use crate::stateright::{Search, SharedModel, second_opinion};
-use crate::world::hosted::{Failure, Hosting, Violation};
-use crate::world::{ExecutionError, WorldError};
-use crate::{ModelPeer, panic_message};
 
 /// The lowest bound on the messages in flight, unless the user sets one.
 pub(super) const DEFAULT_IN_FLIGHT: usize = 2;

@@ -4,19 +4,19 @@ use std::convert::Infallible;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpListener};
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Property;
+use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
+use rumormill_engine::random::count;
+use rumormill_engine::stateright::ErasedModel;
+use rumormill_engine::world::hosted::Hosting;
+use rumormill_engine::world::nodes::orders::Orders;
 
 use super::bounded::DEFAULT_IN_FLIGHT;
 use super::model::{FIRST_OWN, HostedProperty, IS_LINEARIZABLE, cluster};
 use super::settings::Engine;
 use super::{CheckError, ClusterCheck};
-use crate::ModelPeer;
-use crate::explore::Property;
-use crate::explore::PropertyKind::{Always, Sometimes};
-use crate::random::count;
-use crate::stateright::ErasedModel;
-use crate::world::hosted::Hosting;
-use crate::world::nodes::orders::Orders;
 
 /// The invariant that keeps the default bound from dropping a message unnoticed.
 const FITS: &str = "the messages fit into the network; set `in_flight` to choose its size";

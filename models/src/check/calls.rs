@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use rumormill_core::{CallId, Callable, Peer, Protocol};
+use rumormill_contract::{CallId, Callable, Peer, Protocol};
 
 use super::ClusterCheck;
 use crate::linearizability::{HistoryError, OpenCall, SequentialSpec, Tester};

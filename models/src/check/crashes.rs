@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use rumormill_core::{Bias, Peer, Protocol};
+use rumormill_contract::{Bias, Peer, Protocol};
+use rumormill_engine::simulate::{part, seeded, some_of};
 
 use super::{CheckError, ClusterCheck, NodePredicate, within};
-use crate::simulate::{part, seeded, some_of};
 
 /// An arbitrary constant that makes the victims independent of a simulation's other draws.
 const STREAM: u64 = 0x6372_6173 << 32;

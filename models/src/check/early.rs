@@ -5,14 +5,14 @@
 
 use std::ops::Range;
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
+use rumormill_engine::world::hosted::Hosting;
+use rumormill_engine::world::nodes::orders::{Order, Orders, Treatment};
 
 use super::exhaustive::Unbounded;
 use super::{CheckError, ClusterCheck};
-use crate::ModelPeer;
-use crate::explore::Limits;
-use crate::world::hosted::Hosting;
-use crate::world::nodes::orders::{Order, Orders, Treatment};
 
 /// The limit of the short search.
 const STATES: usize = 20_000;

@@ -5,7 +5,18 @@ use std::fmt;
 
 use num_rational::BigRational;
 use num_traits::{One, Zero};
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::durations::{Durations, rounds_of};
+use rumormill_engine::exact::{Answer, Effort, Exact, Reward};
+use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
+use rumormill_engine::explore::{ExploreError, Limits, explore};
+use rumormill_engine::progress::while_printing;
+use rumormill_engine::random::count;
+use rumormill_engine::world::hosted::{Caller, HostedNode, Hosting};
+use rumormill_engine::world::nodes::orders::{Order, Orders, Treatment};
+use rumormill_engine::world::transitions::assumptions::Assumptions;
+use rumormill_engine::world::{Predicate, WorldError};
+use rumormill_engine::{ModelPeer, Weight};
 
 use super::bounded::violation;
 use super::model::{HostedProperty, HostedState, HostedWorld, KEEPS_RULES, cluster, misbehavior};
@@ -13,17 +24,7 @@ use super::orders::write_kept;
 use super::rounds::{EARLY_FIRST_TIMERS, Rounds, Timing, catching};
 use super::settings::{Engine, Ignored};
 use super::{CheckError, ClusterCheck, within};
-use crate::durations::{Durations, rounds_of};
-use crate::exact::{Answer, Effort, Exact, Reward};
-use crate::explore::PropertyKind::{Always, Sometimes};
-use crate::explore::{ExploreError, Limits, explore};
-use crate::progress::while_printing;
-use crate::random::count;
-use crate::world::hosted::{Caller, HostedNode, Hosting};
-use crate::world::nodes::orders::{Order, Orders, Treatment};
-use crate::world::transitions::assumptions::Assumptions;
-use crate::world::{Predicate, WorldError};
-use crate::{ClusterProperty, ModelPeer, Weight};
+use crate::ClusterProperty;
 
 /// With one random message from each node, a round of seven nodes has 280,000 outcomes.
 const MAX_NODES: u8 = 6;
@@ -103,7 +104,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///
     /// The nodes start together, know each other unless the check has a [`topology`](Self::topology), and
     /// get all requests at once. They then run in
-    /// [lockstep](crate::world::Scheduler::Lockstep): in each round, every armed timer fires, and all
+    /// [lockstep](rumormill_engine::world::Scheduler::Lockstep): in each round, every armed timer fires, and all
     /// messages and their replies arrive. The only fault is the [`loss_rate`](Self::loss_rate). The
     /// predicate is evaluated after the requests, and after each round. No other property is checked.
     ///

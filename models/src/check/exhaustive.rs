@@ -2,7 +2,11 @@
 //! messages in flight. The remaining properties are decided in the [bounded world](super::bounded),
 //! which limits that number.
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind::Always;
+use rumormill_engine::world::WorldError;
+use rumormill_engine::world::hosted::{Hosting, SafetyProperties, Undecided, Verdict};
 
 use super::early::Early;
 use super::incomplete::OpenKinds;
@@ -10,10 +14,6 @@ use super::liveness::Survey;
 use super::settings::Engine;
 use super::summary::{Bounded, Covered, Explored, Prefixes};
 use super::{CheckError, ClusterCheck, Summary};
-use crate::ModelPeer;
-use crate::explore::PropertyKind::Always;
-use crate::world::WorldError;
-use crate::world::hosted::{Hosting, SafetyProperties, Undecided, Verdict};
 
 /// The result of the unbounded search, if it found no violation.
 pub(super) enum Unbounded {

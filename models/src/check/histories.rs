@@ -4,12 +4,12 @@
 use std::sync::{Mutex, PoisonError};
 
 use hashbrown::HashMap;
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::hosted::Call;
 
 use super::calls::Calls;
-use crate::ModelPeer;
 use crate::linearizability::HistoryError;
-use crate::world::hosted::Call;
 
 type Verdict = Result<(), HistoryError>;
 type History<N> = Vec<Call<N>>;

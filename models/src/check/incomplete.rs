@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use rumormill_engine::explore::Limit;
+use rumormill_engine::random::count;
+use rumormill_engine::world::{Engine, Growth};
+
 use super::CheckError;
-use crate::explore::Limit;
-use crate::random::count;
-use crate::world::{Engine, Growth};
 
 /// A search that has reached a limit. Its message says what was covered, and how to make the check
 /// smaller.

@@ -4,18 +4,20 @@
 //! messages in flight. With an empty network, each combination is a further *start* for the bounded
 //! search. See [`Convergence`] for the searches themselves.
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{
+    ExploreError, Graph, Limits, Report, explore_from, print_progress,
+};
+use rumormill_engine::world::hosted::{
+    Convergence, Divergence, Ending, Hosting, Refutation, SafetyProperties, Undecided,
+};
+use rumormill_engine::world::{Evidence, ExecutionError, WorldError};
 
 use super::bounded::DEFAULT_IN_FLIGHT;
 use super::model::{FIRST_OWN, HostedWorld, trace_title};
 use super::summary::{Bounded, Prefixes};
 use super::{CheckError, ClusterCheck, Counterexample};
-use crate::ModelPeer;
-use crate::explore::{ExploreError, Graph, Limits, Report, explore_from, print_progress};
-use crate::world::hosted::{
-    Convergence, Divergence, Ending, Hosting, Refutation, SafetyProperties, Undecided,
-};
-use crate::world::{Evidence, ExecutionError, WorldError};
 
 /// A search that only adds to the bounded search gets this fraction of the limit on states. A check
 /// that is quick with a bound then stays tolerable if it is hopeless without one.

@@ -6,22 +6,23 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use rumormill_core::trace::{ReplayError, Replayed, Title, replay};
-use rumormill_core::{Node, Protocol};
+use rumormill_contract::trace::{ReplayError, Replayed, Title, replay};
+use rumormill_contract::{Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
+use rumormill_engine::explore::{ExploreError, MAX_PROPERTIES, Property, Report};
+use rumormill_engine::property::title;
+use rumormill_engine::world::hosted::{
+    Call, Caller, Cast, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
+    Violation,
+};
+use rumormill_engine::world::{Evidence, ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
 
 use super::calls::LINEARIZABLE;
 use super::histories::Histories;
 use super::{CheckError, ClusterCheck, Counterexample, within};
-use crate::explore::PropertyKind::{Always, Sometimes};
-use crate::explore::{ExploreError, MAX_PROPERTIES, Property, Report};
+use crate::ClusterState;
 use crate::linearizability::HistoryError;
-use crate::property::title;
-use crate::world::hosted::{
-    Call, Caller, Cast, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
-    Violation,
-};
-use crate::world::{Evidence, ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
-use crate::{ClusterState, ModelPeer};
 
 pub(super) type HostedWorld<X> = World<HostedNode<X>, Caller<X>>;
 pub(super) type HostedProperty<X> = Property<HostedNode<X>, Caller<X>>;

@@ -3,9 +3,10 @@
 
 mod overlay;
 
+use rumormill_engine::markup::escape;
+use rumormill_engine::world::{Listing, Views};
+
 use super::{CheckError, Counterexample};
-use crate::markup::escape;
-use crate::world::{Listing, Views};
 
 /// The style sheet of this page, and of the report on the built-in suites.
 pub const STYLE: &str = include_str!("page.css");

@@ -2,13 +2,14 @@
 
 use std::fmt;
 
+use rumormill_engine::diagram::draw_svg;
+use rumormill_engine::explore::{ExploreError, Report};
+
 use super::Incomplete;
-use crate::diagram::draw_svg;
-use crate::explore::{ExploreError, Report};
 use crate::linearizability::HistoryError;
 #[cfg(feature = "stress")]
 use crate::stress::hosted::Failure;
-use crate::world::{ExecutionError, RenderedExecution};
+use rumormill_engine::world::{ExecutionError, RenderedExecution};
 
 /// A run of the model that fails. Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +44,7 @@ impl Counterexample {
         &self.trace
     }
 
-    /// The run as a [sequence diagram](crate::diagram::sequence_diagram), in SVG.
+    /// The run as a [sequence diagram](rumormill_engine::diagram::sequence_diagram), in SVG.
     /// [`CheckError::html`] gives a whole page.
     #[must_use]
     pub fn diagram(&self) -> &str {

@@ -3,15 +3,16 @@
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use rumormill_core::{Bias, Peer, Protocol, Ticks};
+use rumormill_contract::{Bias, Peer, Protocol, Ticks};
+use rumormill_engine::durations::{Durations, ENDLESS_ROUND};
+use rumormill_engine::explore::PropertyKind::Always;
+use rumormill_engine::panic_message;
+use rumormill_engine::random::count;
+use rumormill_engine::world::transitions::assumptions::Assumptions;
 
 use super::crashes::Crashes;
 use super::{CheckError, ClusterCheck, within};
-use crate::durations::{Durations, ENDLESS_ROUND};
-use crate::explore::PropertyKind::Always;
-use crate::random::count;
-use crate::world::transitions::assumptions::Assumptions;
-use crate::{ClusterProperty, panic_message};
+use crate::ClusterProperty;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Rounds {

@@ -3,15 +3,15 @@
 
 use std::ops::Range;
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::ExploreError;
+use rumormill_engine::progress::ProgressPrinter;
+use rumormill_engine::world::hosted::{Finding, Hosting, SafetyProperties, WalkCounts};
 
 use super::settings::Engine;
 use super::summary::Covered;
 use super::{CheckError, ClusterCheck, Summary};
-use crate::ModelPeer;
-use crate::explore::ExploreError;
-use crate::progress::ProgressPrinter;
-use crate::world::hosted::{Finding, Hosting, SafetyProperties, WalkCounts};
 
 /// Walks share a world, which caches their steps. To bound memory, the world is rebuilt once it has
 /// more than this many node states.

@@ -6,13 +6,13 @@ mod tests;
 
 use std::fmt;
 
-use rumormill_core::{Bias, Peer, Protocol};
+use Handling::{Absent, Honours, Ignores, Refuses, Unreachable};
+use rumormill_contract::{Bias, Peer, Protocol};
+use rumormill_engine::explore::Limits;
+use rumormill_engine::world::hosted::Hosting;
 
 use super::rounds::{Rounds, Timing};
 use super::{CheckError, ClusterCheck, Delays};
-use crate::explore::Limits;
-use crate::world::hosted::Hosting;
-use Handling::{Absent, Honours, Ignores, Refuses, Unreachable};
 
 /// The columns of the [`TABLE`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -7,7 +7,12 @@
 //! If the counter grows without faults, that search would run until its limit. A few fair runs from the states
 //! just outside the bound notice this at once.
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{ExploreError, Report};
+use rumormill_engine::random::count;
+use rumormill_engine::world::hosted::{FairRuns, Hosting, Restless};
+use rumormill_engine::world::{Evidence, WorldError};
 
 use super::bounded::DEFAULT_IN_FLIGHT;
 use super::incomplete::OpenKinds;
@@ -15,11 +20,6 @@ use super::liveness::Survey;
 use super::model::{HostedWorld, trace_title};
 use super::summary::{Bounded, Covered, Explored};
 use super::{CheckError, ClusterCheck, Counterexample, Summary};
-use crate::ModelPeer;
-use crate::explore::{ExploreError, Report};
-use crate::random::count;
-use crate::world::hosted::{FairRuns, Hosting, Restless};
-use crate::world::{Evidence, WorldError};
 
 /// The number of states outside the bound from which a fair run is tried. The nearest ones are taken.
 const EXITS: usize = 1000;

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use rumormill_core::{Peer, Protocol};
+use rumormill_contract::{Peer, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Exploration;
 
 use super::model::{FIRST_OWN, HostedWorld};
 use super::rounds::catching;
 use super::{CheckError, ClusterCheck};
-use crate::explore::Exploration;
-use crate::{ClusterProperty, ModelPeer};
+use crate::ClusterProperty;
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Adds the property that the nodes eventually stop sending the messages for which `is_chosen` is

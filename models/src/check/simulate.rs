@@ -6,19 +6,19 @@ use std::ops::Range;
 use std::sync::OnceLock;
 use std::thread::available_parallelism;
 
-use rumormill_core::{Bias, CallId, Node, Protocol};
+use rumormill_contract::{Bias, CallId, Node, Protocol};
+use rumormill_engine::durations::Durations;
+use rumormill_engine::experiments::in_parallel;
+use rumormill_engine::progress::ProgressPrinter;
+use rumormill_engine::simulate::{
+    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
+};
+use rumormill_engine::world::transitions::assumptions::Assumptions;
 
 use super::rounds::{Timing, catching};
 use super::settings::Engine;
 use super::topology::complete_views;
 use super::{CheckError, ClusterCheck, Delays, Timings, within};
-use crate::durations::Durations;
-use crate::experiments::in_parallel;
-use crate::progress::ProgressPrinter;
-use crate::simulate::{
-    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
-};
-use crate::world::transitions::assumptions::Assumptions;
 use crate::{ClusterProperty, ClusterState};
 
 const MAX_NODES: usize = 10_000_000;

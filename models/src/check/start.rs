@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_core::unstable::hosting::Codec;
+use rumormill_contract::record::Codec;
 
 #[derive(Clone)]
 pub(crate) struct Start<X> {

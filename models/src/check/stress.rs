@@ -4,13 +4,13 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rumormill_core::wire::Wire;
-use rumormill_core::{Protocol, SocketPeer};
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{Protocol, SocketPeer};
+use rumormill_engine::property::PropertyKind::Sometimes;
 
 use super::settings::Engine;
 use super::summary::Covered;
 use super::{CheckError, ClusterCheck, Summary};
-use crate::property::PropertyKind::Sometimes;
 use crate::stress::hosted::{self, Failure, NODES, StressCheck, Typed};
 
 impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use rumormill_engine::random::count;
+
 use super::Delays;
 use super::orders::write_kept;
 use super::settings::Ignored;
-use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted;
-use crate::world::hosted::{Hosting, WalkCounts};
-use crate::world::nodes::orders::Order;
+use rumormill_engine::world::hosted::{Hosting, WalkCounts};
+use rumormill_engine::world::nodes::orders::Order;
 
 const POSTPONED: &str =
     "which other events can keep postponing; use `stress` to test it with real durations";

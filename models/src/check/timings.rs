@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use rumormill_core::Bias;
+use rumormill_contract::Bias;
+use rumormill_engine::durations::Durations;
+use rumormill_engine::experiments::{CheckedSummary, Measure};
+use rumormill_engine::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
+use rumormill_engine::random::count;
+use rumormill_engine::simulate::Distribution;
+use rumormill_engine::world::transitions::assumptions::Assumptions;
 
 use super::rounds::{EARLY_FIRST_TIMERS, Rounds};
 use super::settings::Ignored;
 use super::simulate::Run;
 use super::topology::MAX_SHUFFLED_NODES;
-use crate::durations::Durations;
-use crate::experiments::{CheckedSummary, Measure};
-use crate::plot::{Axis, DataPoint, Plot, Scale, Series, Shape};
-use crate::random::count;
-use crate::simulate::Distribution;
-use crate::world::transitions::assumptions::Assumptions;
 
 /// How many rounds each simulated run took until a predicate first held. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,14 +5,14 @@ use std::fmt;
 use std::iter::repeat_with;
 use std::sync::Arc;
 
-use rumormill_core::{Neighborhood, Peer, Protocol, Randomness};
+use rumormill_contract::{Neighborhood, Peer, Protocol, Randomness};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::lists::shuffle;
+use rumormill_engine::simulate::{below, seeded};
+use rumormill_engine::world::hosted::FirstView;
 
 use super::rounds::catching;
 use super::{CheckError, ClusterCheck};
-use crate::ModelPeer;
-use crate::lists::shuffle;
-use crate::simulate::{below, seeded};
-use crate::world::hosted::FirstView;
 
 /// An arbitrary constant that makes a simulation's random views independent of its other draws.
 const STREAM: u64 = 0x7669_6577 << 32;
@@ -73,7 +73,7 @@ impl fmt::Debug for Topology {
 
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Lets the protocol keep its own neighbours, as it does in a
-    /// [`Driver`](rumormill_core::driver::Driver). Each node starts with its view of the topology, and can
+    /// [`Driver`](rumormill_protocols::driver::Driver). Each node starts with its view of the topology, and can
     /// hold up to `capacity` peers. No member list feeds the views, and predicates can
     /// [see](crate::ClusterState::views) them.
     ///

@@ -34,12 +34,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use rumormill_core::cluster::{Config, Limits, Preset};
+use rumormill_engine::simulate::{Source, below, seeded};
 
 use super::Scenario;
 use super::oracles::membership::LONE_DETECTION;
 use super::scenario::{Action, Burst, Confirmation, Fault, Quorum, Step};
 use super::sim::cluster::SETTLING;
-use crate::simulate::{Source, below, seeded};
 
 /// The maximum number of bytes that one burst delivers, summed over all nodes. It keeps runs short.
 const BYTES: usize = 12 << 20;

@@ -35,12 +35,17 @@ mod timeline;
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
-use rumormill_core::wire::Wire;
-use rumormill_core::{Protocol, SocketPeer};
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{Protocol, SocketPeer};
 
 pub(super) use monitor::Monitor;
 pub use report::{Counterexample, Failure, Summary};
 pub(crate) use target::Typed;
+
+use report::Activity;
+use rumormill_engine::property::PropertyKind;
+use step_log::StepLog;
+use target::{Claim, Target};
 
 use super::scenario::Action;
 use super::sim::ClusterSim;
@@ -48,10 +53,6 @@ use super::{Run, Scenario};
 use crate::ClusterProperty;
 use crate::check::calls::Calls;
 use crate::check::start::Start;
-use crate::property::PropertyKind;
-use report::Activity;
-use step_log::StepLog;
-use target::{Claim, Target};
 
 pub(crate) const NODES: RangeInclusive<u8> = 2..=100;
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);

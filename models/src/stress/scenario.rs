@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use rumormill_core::cluster::{Config, Limits};
-use rumormill_core::protocols::search::Mode;
+use rumormill_protocols::protocols::search::Mode;
 
 use super::sim::workload::load::ROUND;
 

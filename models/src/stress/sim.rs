@@ -32,7 +32,8 @@ use std::net::SocketAddr;
 use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
-use rumormill_core::unstable::mechanisms;
+use rumormill_core::cluster::endpoint::mechanisms;
+use rumormill_engine::simulate::{Slab, seeded, source};
 
 use self::cluster::{Cluster, Due};
 use self::network::Network;
@@ -44,7 +45,6 @@ use super::oracles::{Oracles, fragments, limits, membership, pruning, starvation
 use super::scenario::Action;
 use super::violation::Verdict;
 use super::{Invariant, Run, Scenario, Violation};
-use crate::simulate::{Slab, seeded, source};
 
 /// The time between two audits.
 pub(crate) const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
@@ -88,7 +88,10 @@ impl<'a> ClusterSim<'a> {
     /// Runs the scenario up to its end or its first violation. A panic counts as a violation.
     pub(crate) fn run_to_end(&mut self) -> Run {
         let result = panic::catch_unwind(AssertUnwindSafe(|| self.run())).unwrap_or_else(|cause| {
-            Err((Invariant::NoPanic, crate::panic_message(&*cause).unwrap_or_default().into()))
+            Err((
+                Invariant::NoPanic,
+                rumormill_engine::panic_message(&*cause).unwrap_or_default().into(),
+            ))
         });
         let violation = result.err().map(|(invariant, detail)| Violation {
             invariant,

@@ -1,9 +1,9 @@
 //! Replays stored traces of the suites that checked the former stacks `Broadcast` and `Member`.
 
-use rumormill_core::trace::{self, ReplayError, Replayed};
-use rumormill_core::unstable::former_stacks::broadcast::Broadcast;
-use rumormill_core::unstable::former_stacks::member::Member;
-use rumormill_models::ModelPeer;
+use rumormill_contract::trace::{self, ReplayError, Replayed};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::stacks::former::broadcast::Broadcast;
+use rumormill_protocols::stacks::former::member::Member;
 
 use crate::BUGS;
 use crate::bugs::{self, former as seeded};

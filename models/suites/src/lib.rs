@@ -6,31 +6,31 @@
 //! This shows that the property can fail.
 //!
 //! [`as_printed`] holds the algorithms of "The Art of Programming Gossip-based Systems",
-//! transcribed line by line, and the bugs that the checker finds in them. [`validation`] compares
-//! simulations with published and exact results.
+//! transcribed line by line, and the bugs that the checker finds in them.
 //!
-//! This is a separate package, since it compiles some thirty protocol types. To check a protocol of
-//! your own, you need only `rumormill-models`.
+//! This crate depends on the contract, the protocols and the engine, but not on the node. It compiles some thirty
+//! protocol types, and a check of your own protocol does not need it.
 #![forbid(unsafe_code)]
-#![cfg_attr(demo_only, allow(unused, reason = "the framework also serves the omitted suites"))]
+#![cfg_attr(
+    not(feature = "all"),
+    allow(unused, reason = "the framework also serves the omitted suites")
+)]
 
-// The module `bugs` compiles mutated copies of `rumormill-core`'s source files, which import from
+// The module `bugs` compiles mutated copies of `rumormill-protocols`'s source files, which import from
 // `alloc`.
 extern crate alloc;
 
-#[cfg(not(demo_only))]
+#[cfg(feature = "all")]
 pub mod as_printed;
 mod bugs;
-#[cfg(not(demo_only))]
+#[cfg(feature = "all")]
 mod former;
 mod framework;
-#[cfg(not(demo_only))]
+#[cfg(feature = "all")]
 mod protocols;
-#[cfg(not(demo_only))]
-pub mod validation;
 
-/// The only suites that `cargo demo` compiles; see `build.rs`.
-#[cfg(demo_only)]
+/// The only suites that `cargo demo` compiles.
+#[cfg(not(feature = "all"))]
 mod protocols {
     mod periodic_gossip;
 
@@ -38,7 +38,7 @@ mod protocols {
 }
 
 /// The paper's formulas. `cargo demo` omits the paper's algorithms.
-#[cfg(demo_only)]
+#[cfg(not(feature = "all"))]
 pub mod as_printed {
     pub mod dissemination;
     mod figures;
@@ -56,8 +56,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rumormill_core::trace::{ReplayError, Replayed, Title};
-use rumormill_models::explore::{Limits, Progress};
+use rumormill_contract::trace::{ReplayError, Replayed, Title};
+use rumormill_engine::explore::{Limits, Progress};
 
 pub use bugs::list::{BUGS, Bug};
 pub use framework::exact::{
@@ -70,26 +70,6 @@ pub use framework::report::{
 use framework::assumptions::assumptions;
 use framework::case::{Build, IntoModel, Name};
 use framework::credit::Credits;
-
-/// Items that only this package's tests need. They may change in any release.
-#[doc(hidden)]
-pub mod unstable {
-    use super::{Catch, Credits, Suite, SuiteError};
-
-    /// Each claim of the suite, with the seeded bug that [`Suite::run`] credits to it. Does not
-    /// explore the model.
-    ///
-    /// # Errors
-    /// When the model cannot be built or run.
-    pub fn credits(
-        suite: &Suite,
-        catalogue: &[Suite],
-    ) -> Result<Vec<(&'static str, Option<Catch>)>, SuiteError> {
-        let model = (suite.case)(None)?;
-        let mut credits = Credits::new(&suite.name, &model, catalogue);
-        model.claims().iter().map(|claim| Ok((claim.name, credits.catch(claim.name)?))).collect()
-    }
-}
 
 /// A named model with its properties and seeded bugs, as `rumormill check` runs it.
 pub struct Suite {
@@ -212,7 +192,7 @@ impl Suite {
 
     /// Returns, in plain words, what the suite assumes beyond its [description](Self::about): that
     /// timers wait for messages, if its scheduler is
-    /// [`Prompt`](rumormill_models::world::Scheduler::Prompt). Every verdict of the suite rests on
+    /// [`Prompt`](rumormill_engine::world::Scheduler::Prompt). Every verdict of the suite rests on
     /// these assumptions. The wording may change between releases.
     ///
     /// # Errors
@@ -220,6 +200,20 @@ impl Suite {
     pub fn assumptions(&self) -> Result<Vec<String>, SuiteError> {
         let model = (self.case)(None)?;
         Ok(assumptions(model.space().scheduler()))
+    }
+
+    /// Returns each claim of the suite, with the seeded bug that [`run`](Self::run) credits to it. Does not explore
+    /// the model.
+    ///
+    /// # Errors
+    /// When the model cannot be built or run.
+    pub fn credits(
+        &self,
+        catalogue: &[Suite],
+    ) -> Result<Vec<(&'static str, Option<Catch>)>, SuiteError> {
+        let model = (self.case)(None)?;
+        let mut credits = Credits::new(&self.name, &model, catalogue);
+        model.claims().iter().map(|claim| Ok((claim.name, credits.catch(claim.name)?))).collect()
     }
 
     /// Checks the suite: explores the model, cross-checks it with stateright, evaluates the
@@ -303,7 +297,7 @@ pub fn replay(title: &Title, entries: &[u8]) -> Option<Result<Replayed, ReplayEr
         Some((suite, bug)) => (suite, Some(bug)),
         None => (&title.machine[..], None),
     };
-    #[cfg(not(demo_only))]
+    #[cfg(feature = "all")]
     if let Some(replayed) = former::replay(suite, bug, entries) {
         return Some(replayed);
     }

@@ -1,17 +1,18 @@
-//! Tests the Markov chains of `rumormill_core::analysis` in exact fractions, against values from
+//! Tests the Markov chains of `rumormill_protocols::analysis` in exact fractions, against values from
 //! independent programs and against the protocols themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Add, Div, Mul, Sub};
 
+use rumormill_contract::Bias;
+use rumormill_engine::Weight;
+use rumormill_engine::explore::{Limits, explore};
+use rumormill_protocols::analysis::infect_and_die::final_size;
+use rumormill_protocols::analysis::lockstep::{Between, Lockstep};
+use rumormill_protocols::analysis::{Group, Number, Reached, Targets};
+use rumormill_protocols::protocols::periodic_gossip::Mode;
+
 use crate::common::{FINAL_SIZES, Nodes, final_sizes, gossip, informed};
-use rumormill_core::Bias;
-use rumormill_core::analysis::infect_and_die::final_size;
-use rumormill_core::analysis::lockstep::{Between, Lockstep};
-use rumormill_core::analysis::{Group, Number, Reached, Targets};
-use rumormill_core::protocols::periodic_gossip::Mode;
-use rumormill_models::Weight;
-use rumormill_models::explore::{Limits, explore};
 
 const MODES: [Mode; 3] = [Mode::Push, Mode::Pull, Mode::PushPull];
 

@@ -26,9 +26,10 @@ mod silence;
 mod tables;
 mod unbounded;
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::{ClusterCheck, ModelPeer};
 
 /// The text of a counterexample, which replays and has all these parts.
 #[track_caller]

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::seen::Memory;
-use rumormill_core::{Bias, Node, Protocol, Ticks};
-use rumormill_models::world::{
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Node, Protocol, Ticks};
+use rumormill_engine::world::{
     Application, Fault, Scheduler, Seen, Setting, Snapshot, Successors, Witness, World, group,
 };
-use rumormill_models::{ModelPeer, Weight};
+use rumormill_engine::{ModelPeer, Weight};
+use rumormill_protocols::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 
 /// The size of a cluster, and its faults.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,9 @@
 //! Machines that keep a part of their state when they restart.
 
-use rumormill_core::trace::{Title, replay};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, PropertyKind, explore};
-use rumormill_models::world::{Fault, World, WorldError};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, PropertyKind, explore};
+use rumormill_engine::world::{Fault, World, WorldError};
 
 use crate::roll_call::{At, Claim, RollCall, caller, calling, judged, none_is_ahead};
 

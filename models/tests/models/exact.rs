@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use crate::common::one_rumor;
 use num_rational::BigRational;
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
-use rumormill_core::{Bias, Context, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward};
-use rumormill_models::explore::{
+use rumormill_contract::{Bias, Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{Answer, Effort, Exact, Extremes, Reward};
+use rumormill_engine::explore::{
     Exploration, ExploreError, Limit, Limits, Property, PropertyKind, explore, explore_watched,
 };
-use rumormill_models::stateright::unstable::check_surely;
-use rumormill_models::stateright::{Encoded, ErasedModel, SharedModel, Step};
-use rumormill_models::world::{Fault, Scheduler, Setting, Witness, World, group};
+use rumormill_engine::stateright::{Encoded, ErasedModel, SharedModel, Step, check_surely};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Witness, World, group};
+use rumormill_protocols::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model};
+
+use crate::common::one_rumor;
 
 type Machine = PeriodicGossip<ModelPeer>;
 

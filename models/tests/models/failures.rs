@@ -1,9 +1,9 @@
 //! Neighbours that fail in the same step: their order makes no difference.
 
-use rumormill_core::{Context, Neighborhood, Never, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::world::{Scheduler, Setting, World};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
+use rumormill_engine::world::{Scheduler, Setting, World};
 use serde::{Deserialize, Serialize};
 
 /// Removes all its neighbours as failed when it is asked to.

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Exploration, Graph, Limits, PropertyKind, Run, explore};
-use rumormill_models::world::{Scheduler, Setting, World, group};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Exploration, Graph, Limits, PropertyKind, Run, explore};
+use rumormill_engine::world::{Scheduler, Setting, World, group};
 use serde::{Deserialize, Serialize};
 
 /// Moves along a graph, one step each time that its timer fires. At position 0 it draws a long

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Context, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{sample, seeded};
-use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Context, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{sample, seeded};
+use rumormill_engine::explore::{Exploration, Limits, Property, PropertyKind, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{
     Fault, MAX_FORGERIES, Scheduler, Setting, Snapshot, World, WorldError, group,
 };
 use serde::{Deserialize, Serialize};

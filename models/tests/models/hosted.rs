@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use rumormill_core::wire::{Malformed, Reader, Wire, Writer};
-use rumormill_core::{Bias, Context, Protocol, SocketPeer, Ticks};
-use rumormill_models::ClusterProperty;
-use rumormill_models::explore::PropertyKind::{
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_contract::{Bias, Context, Protocol, SocketPeer, Ticks};
+use rumormill_engine::explore::PropertyKind::{
     self, AgainIfFair, AlmostSurelyIfFair, Always, AtLeast, Sometimes,
 };
+use rumormill_models::ClusterProperty;
 use rumormill_models::stress::Invariant;
 use rumormill_models::stress::hosted::{Counterexample, Failure, StressCheck, Summary};
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus as Rng;
-use rumormill_core::rand::{RngExt, SeedableRng};
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus as Rng;
+use rumormill_contract::rand::{RngExt, SeedableRng};
 use rumormill_models::linearizability::{HistoryError, SequentialSpec, Tester};
 use stateright::semantics::register::{Register, RegisterOp, RegisterRet};
 use stateright::semantics::vec::VecOp;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use rumormill_core::trace::{Replayed, Title, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::export::write_drn;
-use rumormill_models::exact::{Effort, Exact, Reward, sample, seeded};
-use rumormill_models::explore::{Exploration, Graph, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{
+use rumormill_contract::trace::{Replayed, Title, replay};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::export::write_drn;
+use rumormill_engine::exact::{Effort, Exact, Reward, sample, seeded};
+use rumormill_engine::explore::{Exploration, Graph, Limits, Property, PropertyKind, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{
     Fault, MAX_BUDGET, Scheduler, Setting, Snapshot, World, WorldError, later_life,
 };
 use serde::{Deserialize, Serialize};

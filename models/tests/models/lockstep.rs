@@ -5,16 +5,17 @@
 
 use std::collections::BTreeMap;
 
+use rumormill_engine::Weight;
+use rumormill_engine::explore::{Exploration, Limits, explore};
+use rumormill_protocols::protocols::periodic_gossip::Mode;
+
 use crate::common::{FINAL_SIZES, Nodes, final_sizes, gossip};
-use rumormill_core::protocols::periodic_gossip::Mode;
-use rumormill_models::Weight;
-use rumormill_models::explore::{Exploration, Limits, explore};
 
 /// The expected number of rounds until the world stops. Knowledge only grows, so the graph has no
 /// cycles but loops: states are solved from the last to the first in the order of informed nodes.
 fn expected_rounds(exploration: &Exploration) -> Weight {
     fn solve(
-        graph: &rumormill_models::explore::Graph,
+        graph: &rumormill_engine::explore::Graph,
         state: u32,
         known: &mut BTreeMap<u32, Weight>,
     ) -> Weight {

@@ -8,7 +8,6 @@ mod exact;
 mod failures;
 mod fairness;
 mod forgeries;
-#[cfg(feature = "stress")]
 mod hosted;
 mod linearizability;
 mod lives;

@@ -7,15 +7,15 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Effect, Effects, Event, FromRng, Neighborhood, Node, Ticks};
+use rumormill_protocols::protocols::periodic_gossip::{
     Interest, Message, Mode, Mongering, Period, PeriodicGossip, Removal, Request, Response,
     Settings,
 };
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::rumor::Notice;
-use rumormill_core::seen::Memory;
-use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Ticks};
 
 const SIZE: u32 = 1000;
 

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Protocol, as_set};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{Effort, Exact, Extremes, Reward};
-use rumormill_models::explore::{
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Protocol, as_set};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{Effort, Exact, Extremes, Reward};
+use rumormill_engine::explore::{
     Exploration, ExploreError, Graph, Limits, Property, PropertyKind, explore,
 };
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError};
 use serde::{Deserialize, Serialize};
 
 /// A protocol that adds nodes that greet it to its view, and calls one of them. `Takes` can add a
@@ -261,7 +261,7 @@ fn a_predicate_that_sees_the_order_is_refused() {
     let error = explored(hosting(Takes::Any, &[], greetings()), &[claim]).err();
     assert_eq!(error, Some(ExploreError::Distinguishes("1 is first")));
 
-    let stop: Option<rumormill_models::world::Predicate<_, _>> = Some(Box::new(first));
+    let stop: Option<rumormill_engine::world::Predicate<_, _>> = Some(Box::new(first));
     let setting = Setting { stop, ..hosting(Takes::Any, &[], greetings()) };
     assert_eq!(explored(setting, &[]).err(), Some(ExploreError::EndDistinguishes));
 }

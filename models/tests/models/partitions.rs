@@ -1,10 +1,10 @@
 //! Worlds whose network splits in two.
 
-use rumormill_core::trace::Title;
-use rumormill_models::erased::ErasedModel;
-use rumormill_models::exact::seeded;
-use rumormill_models::explore::{Limits, PropertyKind};
-use rumormill_models::world::{MAX_BUDGET, Scheduler, Setting, Successors, World, WorldError};
+use rumormill_contract::trace::Title;
+use rumormill_engine::erased::ErasedModel;
+use rumormill_engine::exact::seeded;
+use rumormill_engine::explore::{Limits, PropertyKind};
+use rumormill_engine::world::{MAX_BUDGET, Scheduler, Setting, Successors, World, WorldError};
 
 use crate::roll_call::{At, Claim, RollCall, caller, calling, judged};
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use rumormill_core::{Context, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError, group};
+use rumormill_contract::{Context, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError, group};
 use serde::{Deserialize, Serialize};
 
 /// Asks all its peers in each period, and finds in the next one which have not answered.

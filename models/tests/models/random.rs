@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip, Request};
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Bias, Neighborhood, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::random::{Counterexample, Failure, FaultKind, RandomCheck, Summary};
-use rumormill_models::world::{Fault, Scheduler, Setting, Witness, World, WorldError, group};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Bias, Neighborhood, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
+use rumormill_engine::random::{Counterexample, Failure, FaultKind, RandomCheck, Summary};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Witness, World, WorldError, group};
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip, Request};
 
 use crate::common::{informed, one_rumor};
 use crate::durable::{keeps_its_calls, keeps_the_wrong_field, restarting};

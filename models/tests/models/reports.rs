@@ -1,10 +1,11 @@
 //! Counterexamples end with the states of the nodes, and show on request what each step changed.
 
-use rumormill_core::{Context, Never, Protocol};
-use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::random::RandomCheck;
-use rumormill_models::world::{Fault, Scheduler, Setting, World, WorldError, group};
-use rumormill_models::{ClusterProperty, ModelPeer};
+use rumormill_contract::{Context, Never, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
+use rumormill_engine::random::RandomCheck;
+use rumormill_engine::world::{Fault, Scheduler, Setting, World, WorldError, group};
+use rumormill_models::ClusterProperty;
 use serde::{Deserialize, Serialize};
 
 /// Logs a request, and drops node 1 from its view.

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Property, explore};
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{Scheduler, Setting, Snapshot, World, group};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{Scheduler, Setting, Snapshot, World, group};
 use serde::{Deserialize, Serialize};
 
 /// Calls all neighbours when it is asked to. Each answers.

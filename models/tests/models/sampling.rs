@@ -4,18 +4,19 @@
 //! Seeds are fixed, so the tests are deterministic. With a new seed, the probability that any of k
 //! intervals misses is at most k/1000 (Boole's inequality).
 
-use crate::common::one_rumor;
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::seen::Memory;
-use rumormill_core::{Bias, Positions, Protocol, Randomness, Ticks, first_subset};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Positions, Protocol, Randomness, Ticks, first_subset};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{
     Answer, Effort, Estimate, Exact, Reward, Sample, Sampled, sample, seeded,
 };
-use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
-use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, World, group};
+use rumormill_engine::explore::{Exploration, Limits, Property, PropertyKind, explore};
+use rumormill_engine::world::{Fault, Faults, Scheduler, Setting, Witness, World, group};
+use rumormill_protocols::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
+
+use crate::common::one_rumor;
 
 const GOAL: usize = 0;
 

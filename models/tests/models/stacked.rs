@@ -1,10 +1,10 @@
 //! A stack of two layers, for tests that compare the engines on more than a single protocol.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip::{self, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::{Peer, Route, stack};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::{Peer, Route, stack};
+use rumormill_protocols::protocols::periodic_gossip::{self, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 
 stack! {
     /// A flood, whose losses periodic gossip repairs.

@@ -1,10 +1,10 @@
 //! Tests starvation: a fair world accepts a property that fails only by starvation, and an unfair
 //! world explains such a failure.
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, PropertyKind, explore};
-use rumormill_models::world::{Fault, Scheduler, Setting, World, group};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, PropertyKind, explore};
+use rumormill_engine::world::{Fault, Scheduler, Setting, World, group};
 use serde::{Deserialize, Serialize};
 
 const ASYNCHRONOUS: Scheduler = Scheduler::Asynchronous { in_flight: 2 };

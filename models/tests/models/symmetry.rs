@@ -2,21 +2,21 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::seen::Memory;
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Bias, Context, Effect, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward};
-use rumormill_models::explore::{
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Context, Effect, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{Answer, Effort, Exact, Extremes, Reward};
+use rumormill_engine::explore::{
     Exploration, ExploreError, Graph, Limits, Property, PropertyKind, Run, Verdict, explore,
 };
-use rumormill_models::world::{
+use rumormill_engine::world::{
     Application, Fault, Faults, MAX_SYMMETRIC, Scheduler, Setting, Snapshot, Witness, World,
     WorldError, group,
 };
+use rumormill_protocols::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 use serde::{Deserialize, Serialize};
 
 use crate::stacked::{RepairedFlood, broadcast};
@@ -398,7 +398,7 @@ fn a_predicate_that_tells_interchangeable_machines_apart_is_refused() {
     // Node 0 gets the request, so it is not interchangeable, and a property may name it.
     assert_eq!(distinguishes(zero), None);
 
-    let stop: Option<rumormill_models::world::Predicate<_, _>> =
+    let stop: Option<rumormill_engine::world::Predicate<_, _>> =
         Some(Box::new(move |at| greeted(at, 2)));
     let error = explored(Setting { stop, ..greeting(false) }, &[]).err();
     assert_eq!(error, Some(ExploreError::EndDistinguishes));
@@ -427,8 +427,8 @@ fn worlds_without_symmetry_are_refused() {
 
     // A request that contains a peer distinguishes that peer.
     let mut setting = gossiping(3, push(), ROUNDS);
-    let id = rumormill_core::rumor::Id { origin: ModelPeer(1), sequence: 0 };
-    let rumor = rumormill_core::rumor::Rumor { id, payload: "b".into() };
+    let id = rumormill_contract::rumor::Id { origin: ModelPeer(1), sequence: 0 };
+    let rumor = rumormill_contract::rumor::Rumor { id, payload: "b".into() };
     setting.requests.push((ModelPeer(0), periodic_gossip::Request::Spread(rumor)));
     assert_eq!(refusal(setting), Some(WorldError::NobodyAlike.into()));
 }

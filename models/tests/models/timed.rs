@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Context, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward, sample, seeded};
-use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, group};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Context, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::{Answer, Effort, Exact, Extremes, Reward, sample, seeded};
+use rumormill_engine::explore::{Exploration, Limits, Property, PropertyKind, explore};
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot, World, group};
 use serde::{Deserialize, Serialize};
 
 /// Asks all its peers some time after the start, and gives up those that do not answer in time.

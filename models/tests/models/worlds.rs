@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rumormill_core::{Bias, Context, Never, Protocol, Ticks};
-use rumormill_models::draws::DrawError;
-use rumormill_models::explore::{
+use rumormill_contract::{Bias, Context, Never, Protocol, Ticks};
+use rumormill_engine::draws::DrawError;
+use rumormill_engine::explore::{
     ExploreError, Graph, Limit, Limits, Property, PropertyKind, explore,
 };
-use rumormill_models::stateright::{Search, SharedModel, second_opinion};
-use rumormill_models::world::{
+use rumormill_engine::stateright::{Search, SharedModel, second_opinion};
+use rumormill_engine::world::{
     Application, Cost, Fault, Faults, Local, MAX_BUDGET, Scheduler, Setting, Snapshot, World,
     WorldError, group,
 };
-use rumormill_models::{ModelPeer, Weight};
+use rumormill_engine::{ModelPeer, Weight};
 use serde::{Deserialize, Serialize};
 
 fn setting<X: Protocol<ModelPeer>>(nodes: u8, machine: &X) -> Setting<X, ()> {

@@ -1,8 +1,8 @@
 //! Our own machines, as our own benchmarks set them up.
 
 use rumormill_benches::{FANOUT, Identity, Station, Tally};
-use rumormill_core::Protocol;
-use rumormill_core::rumor::Notice;
+use rumormill_contract::Protocol;
+use rumormill_contract::rumor::Notice;
 
 use super::{Contestant, OTHERS, REMEMBERED};
 use crate::cost::Cost;

@@ -6,25 +6,28 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::reach::Millionths;
+use rumormill_contract::util::budget;
+use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
+use rumormill_contract::{Epoch, MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
+use rumormill_protocols::protocols::averaging::counts_within;
+use rumormill_protocols::protocols::currency::{self, synchronization};
+use rumormill_protocols::protocols::lifecycle::{self, Role, Trust, history};
+use rumormill_protocols::protocols::membership::guest::Guest;
+use rumormill_protocols::protocols::membership::{self, Membership, Profile};
+use rumormill_protocols::protocols::rendezvous::Rendezvous;
+use rumormill_protocols::protocols::search::{self, Search};
+use rumormill_protocols::protocols::{
+    collecting, cyclon, gauges, map, queries, reach, streams, topics,
+};
+use rumormill_protocols::stacks::delivery::Delivery;
+use rumormill_protocols::stacks::overlay::{self, Overlay};
+use rumormill_protocols::stacks::partial_view::PartialView;
+use rumormill_protocols::stacks::provider::Provider;
+use rumormill_protocols::stacks::size_estimator::{self, SizeEstimator};
+use rumormill_protocols::stacks::standard::Standard;
+
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, RETENTION, millionths};
-use crate::protocols::averaging::counts_within;
-use crate::protocols::currency::{self, synchronization};
-use crate::protocols::lifecycle::{self, Role, Trust, history};
-use crate::protocols::membership::guest::Guest;
-use crate::protocols::membership::{self, Membership, Profile};
-use crate::protocols::rendezvous::Rendezvous;
-use crate::protocols::search::{self, Search};
-use crate::protocols::{collecting, cyclon, gauges, map, queries, reach, streams, topics};
-use crate::reach::Millionths;
-use crate::stacks::delivery::Delivery;
-use crate::stacks::overlay::{self, Overlay};
-use crate::stacks::partial_view::PartialView;
-use crate::stacks::provider::Provider;
-use crate::stacks::size_estimator::{self, SizeEstimator};
-use crate::stacks::standard::Standard;
-use crate::util::budget;
-use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
-use crate::{Epoch, MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
 
 /// The length of a tick, the time unit of the protocols.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
@@ -72,45 +75,41 @@ pub fn standard_stack<P: Peer>(
 
 /// These methods expose the settings of each layer, for simulations, benchmarks and stacks of your
 /// own. A tick is a millisecond.
-impl Config {
-    pub(crate) fn node_with<P: Peer>(
-        &self,
-        profile: Profile,
-        streams: streams::Settings,
-        me: P,
-        seeds: impl IntoIterator<Item = P>,
-    ) -> Node<P, Standard<P>> {
-        let provider = match self.overlay {
-            Some(overlay) => {
-                Provider::Overlay(self.overlay_stack(overlay, seeds.into_iter().collect()))
-            }
-            None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
-            None => Provider::List(Membership::new(self.membership(), profile, seeds)),
-        };
-        let mut delivery = Delivery::new(streams, self.reach());
-        if self.overlay.is_none() {
-            let cache = self.streams().store / STORE_FACTOR;
-            delivery.streams = delivery.streams.with_stability(cache).steady(self.skip_lagging);
-        }
-        let machine = Standard::new(provider, delivery, Search::new(self.search()));
-        Node::new(Neighborhood::new(me, self.view()), machine)
-    }
-
-    /// The settings of broadcast, with enough credit for long paths. The transport limits how much
-    /// of that credit is used.
-    pub(crate) fn streams_on_paths(&self) -> streams::Settings {
-        let mut settings = self.streams();
-        let may_widen = self.overlay.is_none() && !self.budget().is_limited();
-        if may_widen && settings.credit == streams::BASIC_CREDIT {
-            let segments = LONG_PATH_CREDIT / settings.part().max(DEFAULT_MAX_DATAGRAM);
-            settings.credit = settings.credit.max(segments as u16);
-        }
-        settings
-    }
-
+/// The settings that a [`Config`] gives to the machines. They are a trait that the facade does not export, so that
+/// they are no part of the public API.
+pub trait MachineSettings {
     /// The settings of membership.
-    #[must_use]
-    pub fn membership(&self) -> membership::Settings {
+    fn membership(&self) -> membership::Settings;
+
+    /// The settings of broadcast.
+    fn streams(&self) -> streams::Settings;
+
+    /// The settings of confirmations.
+    fn reach(&self) -> reach::Settings;
+
+    /// The settings of the map. Replicas compare digests only in every second gossip interval. This
+    /// keeps the total traffic of an idle node at five datagrams a second.
+    fn map(&self) -> map::Settings;
+
+    /// The settings of topics.
+    fn topics(&self) -> topics::Settings;
+
+    /// The settings of queries.
+    fn queries(&self) -> queries::Settings;
+
+    /// The settings of gauges. When statistics are collected, a member that does not answer is
+    /// bypassed after a little more than a probe interval.
+    fn gauges(&self) -> gauges::Settings;
+
+    /// The settings of search.
+    fn search(&self) -> search::Settings;
+
+    /// The settings of the size estimator of an overlay.
+    fn census(&self) -> size_estimator::Settings;
+}
+
+impl MachineSettings for Config {
+    fn membership(&self) -> membership::Settings {
         let preset = self.preset.membership();
         let period = self.probe_ticks();
         let scaled = |time: Ticks| {
@@ -132,9 +131,7 @@ impl Config {
         }
     }
 
-    /// The settings of broadcast.
-    #[must_use]
-    pub fn streams(&self) -> streams::Settings {
+    fn streams(&self) -> streams::Settings {
         let period = ticks(self.gossip_interval);
         let excess = if self.short_segments {
             self.max_datagram.saturating_sub(DEFAULT_MAX_DATAGRAM)
@@ -178,9 +175,7 @@ impl Config {
         settings
     }
 
-    /// The settings of confirmations.
-    #[must_use]
-    pub fn reach(&self) -> reach::Settings {
+    fn reach(&self) -> reach::Settings {
         reach::Settings {
             tick: ticks(BATCHING_DELAY),
             period: ticks(self.gossip_interval),
@@ -193,10 +188,7 @@ impl Config {
         }
     }
 
-    /// The settings of the map. Replicas compare digests only in every second gossip interval. This
-    /// keeps the total traffic of an idle node at five datagrams a second.
-    #[must_use]
-    pub fn map(&self) -> map::Settings {
+    fn map(&self) -> map::Settings {
         let period = ticks(self.gossip_interval.saturating_mul(2));
         let mut settings = map::Settings::every(period);
         if let Some(overlay) = self.overlay {
@@ -213,9 +205,7 @@ impl Config {
         settings
     }
 
-    /// The settings of topics.
-    #[must_use]
-    pub fn topics(&self) -> topics::Settings {
+    fn topics(&self) -> topics::Settings {
         let mut settings = topics::Settings::every(ticks(self.gossip_interval));
         settings.patience = self.stall_timeout_in(settings.period);
         for size in [&mut settings.window, &mut settings.backlog, &mut settings.capacity] {
@@ -231,9 +221,7 @@ impl Config {
         settings
     }
 
-    /// The settings of queries.
-    #[must_use]
-    pub fn queries(&self) -> queries::Settings {
+    fn queries(&self) -> queries::Settings {
         let mut settings =
             queries::Settings::every(ticks(BATCHING_DELAY), ticks(self.gossip_interval));
         for count in [&mut settings.burst, &mut settings.queries] {
@@ -246,11 +234,61 @@ impl Config {
         settings
     }
 
-    /// The settings of gauges. When statistics are collected, a member that does not answer is
-    /// bypassed after a little more than a probe interval.
-    #[must_use]
-    pub fn gauges(&self) -> gauges::Settings {
+    fn gauges(&self) -> gauges::Settings {
         gauges::Settings::every(ticks(self.probe_interval() / 4))
+    }
+
+    fn search(&self) -> search::Settings {
+        let mut settings = search::Settings::over(
+            self.view().min(*OverlayConfig::VIEWS.end()),
+            self.probe_ticks(),
+        );
+        settings.carried = self.budget().cap(budget::REQUESTS, settings.carried);
+        settings
+    }
+
+    fn census(&self) -> size_estimator::Settings {
+        let mut settings = size_estimator::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
+        let counts = &mut settings.averaging.counts;
+        *counts = counts_within(self.max_message()).min(*counts);
+        settings
+    }
+}
+
+impl Config {
+    pub(crate) fn node_with<P: Peer>(
+        &self,
+        profile: Profile,
+        streams: streams::Settings,
+        me: P,
+        seeds: impl IntoIterator<Item = P>,
+    ) -> Node<P, Standard<P>> {
+        let provider = match self.overlay {
+            Some(overlay) => {
+                Provider::Overlay(self.overlay_stack(overlay, seeds.into_iter().collect()))
+            }
+            None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
+            None => Provider::List(Membership::new(self.membership(), profile, seeds)),
+        };
+        let mut delivery = Delivery::new(streams, self.reach());
+        if self.overlay.is_none() {
+            let cache = self.streams().store / STORE_FACTOR;
+            delivery.streams = delivery.streams.with_stability(cache).steady(self.skip_lagging);
+        }
+        let machine = Standard::new(provider, delivery, Search::new(self.search()));
+        Node::new(Neighborhood::new(me, self.view()), machine)
+    }
+
+    /// The settings of broadcast, with enough credit for long paths. The transport limits how much
+    /// of that credit is used.
+    pub(crate) fn streams_on_paths(&self) -> streams::Settings {
+        let mut settings = self.streams();
+        let may_widen = self.overlay.is_none() && !self.budget().is_limited();
+        if may_widen && settings.credit == streams::BASIC_CREDIT {
+            let segments = LONG_PATH_CREDIT / settings.part().max(DEFAULT_MAX_DATAGRAM);
+            settings.credit = settings.credit.max(segments as u16);
+        }
+        settings
     }
 
     /// The settings for joining and leaving the cluster.
@@ -342,29 +380,9 @@ impl Config {
         self.stall_timeout.as_millis().div_ceil(period.0.into()).try_into().unwrap_or(u8::MAX)
     }
 
-    /// The settings of search.
-    #[must_use]
-    pub fn search(&self) -> search::Settings {
-        let mut settings = search::Settings::over(
-            self.view().min(*OverlayConfig::VIEWS.end()),
-            self.probe_ticks(),
-        );
-        settings.carried = self.budget().cap(budget::REQUESTS, settings.carried);
-        settings
-    }
-
     /// How long a sender's messages remain on offer to other nodes after it has stopped sending.
     pub(crate) fn retention(&self) -> Duration {
         self.gossip_interval * u32::from(self.limits.forget_after / 2)
-    }
-
-    /// The settings of the size estimator of an overlay.
-    #[must_use]
-    pub fn census(&self) -> size_estimator::Settings {
-        let mut settings = size_estimator::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
-        let counts = &mut settings.averaging.counts;
-        *counts = counts_within(self.max_message()).min(*counts);
-        settings
     }
 
     fn overlay_stack<P: Peer>(&self, overlay: OverlayConfig, seeds: Vec<P>) -> PartialView<P> {
@@ -407,11 +425,11 @@ pub(crate) fn ticks(time: Duration) -> Ticks {
 mod tests {
     use core::net::{Ipv6Addr, SocketAddr};
 
-    use crate::protocols::cyclon::Entry;
-    use crate::stacks::standard::Message;
-    use crate::stacks::{partial_view, provider};
-    use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, MAX_LABEL, encode_frame};
-    use crate::{Epoch, SocketPeer};
+    use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, MAX_LABEL, encode_frame};
+    use rumormill_contract::{Epoch, SocketPeer};
+    use rumormill_protocols::protocols::cyclon::Entry;
+    use rumormill_protocols::stacks::standard::Message;
+    use rumormill_protocols::stacks::{partial_view, provider};
 
     use super::*;
 

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
+use rumormill_contract::util::budget::{self, MemoryBudget};
+
 use super::MAX_MESSAGE;
-use crate::util::budget::{self, MemoryBudget};
 
 /// The size limits of a node's tables. Not part of the public API: the stress test makes them tiny,
 /// so that every table fills.

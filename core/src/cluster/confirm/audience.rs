@@ -2,15 +2,16 @@
 
 use alloc::vec::Vec;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::Millionths;
+
 use crate::cluster::config::TICK;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::{Member, Requirement, SendError};
-use crate::reach::Millionths;
 
 /// The recipients of a confirmation, and the share of them that must acknowledge.
 pub(crate) struct Audience {
-    pub(crate) members: Vec<SocketPeer>,
+    pub members: Vec<SocketPeer>,
     pub(crate) share: Millionths,
     /// The number of failed members that were excluded from the recipients.
     pub(crate) excluded: u32,

@@ -3,12 +3,13 @@
 
 use core::time::Duration;
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::{delivery, standard};
+
 use super::Endpoint;
 use crate::cluster::Message;
 use crate::cluster::services::collecting::Update;
-use crate::protocols::streams;
-use crate::stacks::{delivery, standard};
-use crate::{Event, SocketPeer};
 
 /// The timer that turns this node's batched broadcasts into a segment.
 const TICK: standard::Timer<SocketPeer> =

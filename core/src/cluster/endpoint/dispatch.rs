@@ -9,6 +9,13 @@ use core::net::SocketAddr;
 use core::slice;
 use core::time::Duration;
 
+use rumormill_contract::util::budget;
+use rumormill_contract::{Event, Peer, Protocol, SocketPeer};
+use rumormill_protocols::driver::Mismatch;
+use rumormill_protocols::protocols::lifecycle::{self, Work};
+use rumormill_protocols::stacks::standard::Standard;
+use rumormill_protocols::stacks::{delivery, partial_view, provider};
+
 use super::Endpoint;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
@@ -16,13 +23,7 @@ use crate::cluster::lifecycle::{LifecycleView, departure};
 use crate::cluster::services::keys::KeyJobs;
 use crate::cluster::services::{Service, Services, search};
 use crate::cluster::{ForgetRule, Member, Message, Notice, Request, Warning};
-use crate::driver::Mismatch;
-use crate::protocols::lifecycle::{self, Work};
-use crate::stacks::standard::Standard;
-use crate::stacks::{delivery, partial_view, provider};
 use crate::transport::frame::{Extension, Frame};
-use crate::util::budget;
-use crate::{Event, Peer, Protocol, SocketPeer};
 
 impl Endpoint {
     pub(super) fn lifecycle_view(&self) -> LifecycleView<'_> {

@@ -4,11 +4,12 @@ use core::iter;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_protocols::driver::transmit::Transmits;
+use rumormill_protocols::driver::{Dropped, MAX_TIMERS, SendFailure, Transmit};
+
 use super::{Endpoint, Output};
 use crate::cluster::event::messages::Messages;
 use crate::cluster::{EndpointBuilder, Event, roll_call};
-use crate::driver::transmit::Transmits;
-use crate::driver::{Dropped, MAX_TIMERS, SendFailure, Transmit};
 
 /// # The event loop
 impl Endpoint {
@@ -83,7 +84,7 @@ impl Endpoint {
         self.transport.datagrams.handle_timeout(now, self.view.neighborhood().peers());
         for _ in 0..MAX_TIMERS {
             let Some(timer) = self.host.pop_due(now) else { break };
-            let begins_period = timer == crate::Event::Timer(roll_call::PERIOD);
+            let begins_period = timer == rumormill_contract::Event::Timer(roll_call::PERIOD);
             self.step_machine(timer);
             if begins_period {
                 roll_call::send_last_calls(&self.view, &mut self.transport);

@@ -7,10 +7,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{CallId, Callable, Protocol, SocketPeer};
+
 use super::Endpoint;
 use crate::cluster::hosting::{ProtocolCommit, ProtocolError, ProtocolStatus};
-use crate::subject::Subject;
-use crate::{CallId, Callable, Protocol, SocketPeer};
 
 /// # Hosted protocols
 impl Endpoint {

@@ -9,8 +9,13 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::SendFailure;
+use rumormill_protocols::keys::{KeyId, KeyRing};
+use rumormill_protocols::protocols::key_rotation::{OperationId, Storage};
+use rumormill_protocols::protocols::lifecycle;
+
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::config::{millionths, ticks};
 use crate::cluster::services::Service;
 use crate::cluster::services::keys::{KeyJobs, with_keys};
@@ -21,10 +26,6 @@ use crate::cluster::{
     Config, ConfigError, Encryption, ForgetError, ForwardSecrecy, Links, Member, MemberState,
     NotReady, Request, Stale,
 };
-use crate::driver::SendFailure;
-use crate::keys::{KeyId, KeyRing};
-use crate::protocols::key_rotation::{OperationId, Storage};
-use crate::protocols::lifecycle;
 
 /// # Membership
 impl Endpoint {

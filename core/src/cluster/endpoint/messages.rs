@@ -6,9 +6,9 @@ use core::ops::RangeInclusive;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
 
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::confirm::check_list;
 use crate::cluster::gauges::CollectionId;
 use crate::cluster::queries::{Ask, CallError, Callee, Query, QueryId, Reply, RequestId};
@@ -16,13 +16,14 @@ use crate::cluster::services::search;
 use crate::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
 #[cfg(doc)]
 use crate::cluster::{Event, queries::Answer};
+use rumormill_contract::rumor::Id;
+use rumormill_protocols::protocols::reach::Progress;
+use rumormill_protocols::protocols::search::{Failure, Mode};
+use rumormill_protocols::protocols::topics::Deliveries;
+
 use crate::cluster::{
     Member, RecentMessage, Recipients, Request, Requirement, SearchId, SendError, ServiceError,
 };
-use crate::protocols::reach::Progress;
-use crate::protocols::search::{Failure, Mode};
-use crate::protocols::topics::unstable::Deliveries;
-use crate::rumor::Id;
 
 /// # Broadcast
 impl Endpoint {
@@ -145,7 +146,7 @@ impl Endpoint {
 
 /// # Topics
 impl Endpoint {
-    /// Subscribes to the topics that match a [pattern](crate::subject). The subscription also
+    /// Subscribes to the topics that match a [pattern](rumormill_contract::subject). The subscription also
     /// receives this node's own publications. Each member starts sending when it learns of the
     /// subscription; see [`is_established`](Self::is_established).
     ///
@@ -248,7 +249,7 @@ impl Endpoint {
         self.services.topics.machine().is_congested(id)
     }
 
-    /// Sends a message to the members that subscribe to a [topic](crate::subject), and returns
+    /// Sends a message to the members that subscribe to a [topic](rumormill_contract::subject), and returns
     /// their number. If there are no subscribers, the message is dropped.
     ///
     /// Messages for the same members are batched, so publish all available messages before you
@@ -347,7 +348,7 @@ impl Endpoint {
 
 /// # Queries
 impl Endpoint {
-    /// Asks the recipients to run their handler with this [name](crate::subject). The query yields
+    /// Asks the recipients to run their handler with this [name](rumormill_contract::subject). The query yields
     /// exactly one [reply](Self::poll_reply) per recipient, at the latest after the timeout. A
     /// member that has failed is reported as silent immediately.
     ///
@@ -443,7 +444,7 @@ impl Endpoint {
 
 /// # Gauges
 impl Endpoint {
-    /// Sets a gauge of this node. The [name](crate::subject) must not contain a wildcard. The value
+    /// Sets a gauge of this node. The [name](rumormill_contract::subject) must not contain a wildcard. The value
     /// is rounded to nine decimal places. This call sends nothing.
     ///
     /// # Errors

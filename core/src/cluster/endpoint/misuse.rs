@@ -22,14 +22,15 @@ use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::Dropped;
+use rumormill_protocols::driver::session::OpenError;
+use rumormill_protocols::protocols::{membership, reach, streams, topics};
+use rumormill_protocols::stacks::{delivery, provider};
+
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::{Message, Warning};
-use crate::driver::Dropped;
-use crate::driver::session::OpenError;
-use crate::protocols::{membership, reach, streams, topics};
-use crate::stacks::{delivery, provider};
 use crate::transport::frame::Frame;
 
 /// The time may go back by this much without a warning. Such a step delays the timers by no more

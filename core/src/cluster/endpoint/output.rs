@@ -6,16 +6,16 @@ use core::ops::Bound::{Excluded, Unbounded};
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::CallId;
+use rumormill_contract::subject::Subject;
 
 use super::Endpoint;
-use crate::CallId;
 use crate::cluster::Event;
 use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::map::{Change, Commit, WatchId};
 use crate::cluster::placement::Job;
 use crate::cluster::queries::{CallError, Query, QueryId, Reply};
 use crate::cluster::topics::{Delivery, SubscriptionId};
-use crate::subject::Subject;
 
 /// The output of [`Endpoint::poll`]. Every node yields events; the other variants occur only if the
 /// application uses their service.

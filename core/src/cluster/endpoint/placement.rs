@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::CallId;
 
 use super::Endpoint;
-use crate::CallId;
 use crate::cluster::Request;
 use crate::cluster::placement::{
     Job, JobId, Options, PlacementError, PlacementStatus, Problem, Table,

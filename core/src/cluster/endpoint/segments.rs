@@ -1,7 +1,8 @@
 //! Paces the *segments*, the datagram-sized units of broadcast data, on their way to the protocol stack.
 
+use rumormill_contract::SocketPeer;
+
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::Message;
 
 impl Endpoint {

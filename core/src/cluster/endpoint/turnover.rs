@@ -3,13 +3,14 @@
 
 use alloc::vec::Vec;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::ages::Age;
+use rumormill_protocols::protocols::replacement;
+use rumormill_protocols::stacks::provider::Message::List;
+
 use super::Endpoint;
-use crate::SocketPeer;
 use crate::cluster::turnover::crashes;
 use crate::cluster::{Event, ForgetRule, Member, Message};
-use crate::protocols::ages::Age;
-use crate::protocols::replacement;
-use crate::stacks::provider::Message::List;
 
 impl Endpoint {
     pub(super) fn receive_ages(&mut self, from: SocketPeer, ages: &[Age<SocketPeer>]) {

@@ -8,6 +8,8 @@ use alloc::collections::BTreeMap;
 use core::mem::discriminant;
 use core::time::Duration;
 
+use rumormill_contract::subject::Subject;
+
 use super::Output;
 use crate::cluster::event::ANSWER_TIMEOUT;
 use crate::cluster::event::sink::{EventSink, WarningKey};
@@ -15,7 +17,6 @@ use crate::cluster::placement::{JobId, Shard};
 use crate::cluster::queries::RequestId;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Event, Warning};
-use crate::subject::Subject;
 
 /// The maximum number of tracked queries. A sample suffices: an answered query frees its slot, so
 /// the slots fill up with ignored queries.

@@ -7,9 +7,9 @@ use core::ops::Range;
 use core::{iter, mem};
 
 use bytes::{Buf, Bytes};
+use rumormill_protocols::protocols::streams::part::{LENGTH, REST, slices};
 
 use crate::cluster::{Event, Member};
-use crate::protocols::streams::part::{LENGTH, REST, slices};
 
 /// Consecutive broadcasts of one sender, which share a buffer. Yields an [`Event::Message`] for
 /// each. Shared with the tokio adapter; not part of the public API.
@@ -26,7 +26,7 @@ impl Messages {
         Self { from, sequences: sequence..sequence + 1, bytes: payload }
     }
 
-    /// The messages of a [delivered batch](crate::protocols::streams::part), numbered from `first`.
+    /// The messages of a [delivered batch](rumormill_protocols::protocols::streams::part), numbered from `first`.
     pub(crate) fn of_batch(from: Member, first: u64, mut batch: Bytes) -> Self {
         let count = if batch.starts_with(&REST) { 1 } else { slices(&batch).count() as u64 };
         if count == 1 {
@@ -98,10 +98,10 @@ pub(super) mod tests {
 
     use proptest::collection::vec;
     use proptest::prelude::*;
+    use rumormill_protocols::protocols::streams::part::append;
 
     use super::*;
     use crate::cluster::testing::peer;
-    use crate::protocols::streams::part::append;
 
     fn sender() -> Member {
         Member::new(peer(1), Duration::ZERO)

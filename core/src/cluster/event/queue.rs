@@ -3,10 +3,11 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use core::mem;
 
+use rumormill_contract::{MAX_MEMBERS, SocketPeer};
+use rumormill_protocols::protocols::streams::LENGTH;
+
 use super::messages::Messages;
-use crate::SocketPeer;
-use crate::cluster::{Event, MAX_MEMBERS, Member};
-use crate::protocols::streams::LENGTH;
+use crate::cluster::{Event, Member};
 
 /// What an event costs besides its payload, in bytes. A constant, so that backpressure begins at
 /// the same event on every platform.

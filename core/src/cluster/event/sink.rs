@@ -6,14 +6,15 @@ use core::mem::{Discriminant, discriminant};
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::subject::Pattern;
+use rumormill_contract::util::budget::{self, MemoryBudget};
+use rumormill_protocols::driver::Mismatch;
+
 use super::messages::Messages;
-use crate::SocketPeer;
 use crate::cluster::hosting::Problem;
 use crate::cluster::{Event, EventQueue, Warning, placement};
-use crate::driver::Mismatch;
-use crate::subject::Pattern;
 use crate::transport::path::Lane;
-use crate::util::budget::{self, MemoryBudget};
 
 /// The minimum time between two warnings with the same key.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);

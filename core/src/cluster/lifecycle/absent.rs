@@ -1,6 +1,6 @@
 //! Tracks *absentees*, and selects the members that a node stores for its next start.
 //!
-//! An [absentee](crate::protocols::lifecycle::Absentee) is a member that the node remembers
+//! An [absentee](rumormill_protocols::protocols::lifecycle::Absentee) is a member that the node remembers
 //! although it is not on the member list. Either it was stored before a restart, or another member
 //! has taken its address. A process is identified by its address and its *epoch*, its start time in
 //! milliseconds.
@@ -12,11 +12,13 @@ use core::cmp::Reverse;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::{Epoch, Peer, SocketPeer};
+use rumormill_protocols::protocols::lifecycle::{Absentee, Listed, Origin, Request};
+use rumormill_protocols::protocols::membership::{Profile, Record, State};
+
 use super::LifecycleView;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::{Member, MemberState, Warning};
-use crate::protocols::lifecycle::{Absentee, Listed, Origin, Request};
-use crate::protocols::membership::{Profile, Record, State};
-use crate::{Epoch, Peer, SocketPeer};
 
 /// One minute in milliseconds. `successor` raises an epoch by whole minutes, so that the seconds
 /// and milliseconds still come from the clock. Two starts from the same stored state thus get

@@ -14,8 +14,8 @@
 //! had no outage keeps its list complete while only members return that it knows. It stays fresh, but
 //! holds back its confirmations until the copy shows whether there are further members.
 
-use crate::SocketPeer;
-use crate::protocols::membership::Membership;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::membership::Membership;
 
 #[derive(Default)]
 pub(super) struct Completeness {
@@ -56,14 +56,15 @@ impl Completeness {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_contract::{Event, SocketPeer};
+    use rumormill_protocols::driver::Host;
+    use rumormill_protocols::protocols::membership::{self, Kind, Record, State};
+    use rumormill_protocols::stacks::provider::Message::List;
+
     use crate::cluster::config::TICK;
     use crate::cluster::confirm::check_list;
     use crate::cluster::testing::{Fixture, peer};
     use crate::cluster::{Message, Requirement, SendError};
-    use crate::driver::Host;
-    use crate::protocols::membership::{self, Kind, Record, State};
-    use crate::stacks::provider::Message::List;
-    use crate::{Event, SocketPeer};
 
     const FIRST_PAGE: (u32, u32) = (0, 1);
     const SECOND_PAGE: (u32, u32) = (1, 2);

@@ -6,10 +6,12 @@
 
 use core::mem;
 
+use rumormill_protocols::protocols::membership::State;
+
 use super::LifecycleView;
 use super::counts::Counts;
 use crate::cluster::Scheduler;
-use crate::protocols::membership::State;
+use crate::cluster::config::layers::MachineSettings;
 
 /// Once the majority is back, the other failed members have this many probe intervals to return.
 const GRACE_INTERVALS: u16 = 60;

@@ -8,8 +8,9 @@
 
 use alloc::collections::BTreeMap;
 
+use rumormill_contract::SocketPeer;
+
 use super::LifecycleView;
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState};
 

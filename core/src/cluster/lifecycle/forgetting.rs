@@ -13,10 +13,11 @@ use core::net::SocketAddr;
 use core::time::Duration;
 use core::{fmt, mem};
 
+use rumormill_contract::util::text::printable;
+use rumormill_contract::{Peer, SocketPeer};
+
 use super::LifecycleView;
 use crate::cluster::{Member, MemberState, Scheduler, Uncertainty};
-use crate::util::text::printable;
-use crate::{Peer, SocketPeer};
 
 /// Why no member was forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]

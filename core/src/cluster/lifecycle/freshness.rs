@@ -9,8 +9,9 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+
 use super::{LifecycleView, NotReady, Severity};
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Uncertainty};
 

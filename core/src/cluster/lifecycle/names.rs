@@ -2,16 +2,17 @@
 //!
 //! Usually the newest process is the same node restarted at another address. It is then the
 //! *successor* of the older processes, and replaces them. However, processes with the same name may
-//! also run concurrently. These are called [twins](crate::protocols::lifecycle::Namesakes), and all
+//! also run concurrently. These are called [twins](rumormill_protocols::protocols::lifecycle::Namesakes), and all
 //! of them count. The node probes the older process to tell the two cases apart.
 
 use alloc::collections::BTreeMap;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::lifecycle::Namesakes;
+
 use super::LifecycleView;
-use crate::SocketPeer;
 use crate::cluster::view::namesakes;
 use crate::cluster::{Member, MemberState};
-use crate::protocols::lifecycle::Namesakes;
 
 impl LifecycleView<'_> {
     /// The live and the failed members, without those that have a successor.

@@ -3,8 +3,9 @@
 use alloc::collections::BTreeSet;
 use core::mem;
 
+use rumormill_contract::SocketPeer;
+
 use super::{Lifecycle, LifecycleView, NotReady, Stale};
-use crate::SocketPeer;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{MemberState, Uncertainty};
 

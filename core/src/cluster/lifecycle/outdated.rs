@@ -10,10 +10,12 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::stacks::provider::Message::List;
+
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Message};
-use crate::stacks::provider::Message::List;
-use crate::{Peer, SocketPeer};
 
 #[derive(Default)]
 pub(crate) struct Outdated {

@@ -6,6 +6,11 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::driver::Mismatch;
+use rumormill_protocols::protocols::lifecycle::Stage;
+use rumormill_protocols::protocols::membership::Membership;
+
 use super::LifecycleView;
 use super::fading::Fading;
 use super::freshness::Outage;
@@ -13,10 +18,6 @@ use super::shortfall::Shortfall;
 use crate::cluster::event::sink::{EventSink, WarningKey};
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Warning};
-use crate::driver::Mismatch;
-use crate::protocols::lifecycle::Stage;
-use crate::protocols::membership::Membership;
-use crate::{Peer, SocketPeer};
 
 /// A node that gets no reply for this many probe intervals considers itself cut off. It does not
 /// wait for all members to be declared failed, which takes long in a large cluster.
@@ -94,7 +95,7 @@ pub enum NotReady {
     /// of the remaining seeds.
     #[error("the setting `{}` differs from that of the seeds that answer: {}", .1.setting(), .1.describe(*.0))]
     PartialMismatch(SocketAddr, Mismatch),
-    /// The node reaches its cluster, but its [durable](crate::Durable) protocols wait for a failing disk.
+    /// The node reaches its cluster, but its [durable](rumormill_contract::Durable) protocols wait for a failing disk.
     #[error("the state of its protocols cannot be stored; check the disk and its free space")]
     StoreFailed,
     /// A [required](crate::cluster::Config::required_protocols) protocol has panicked, or its state

@@ -71,14 +71,10 @@ impl LifecycleView<'_> {
         let members = self.view.members();
         let Counts { known, absent, expected, .. } = self.count(&members);
         if absent > 0 && known + absent >= expected {
-            return Some(Uncertainty::BelowExpectedSize {
-                known,
-                expected: known + absent,
-                absent,
-            });
+            return Some(Uncertainty::below_expected_size(known, known + absent, absent));
         }
         let unaccounted = self.connectivity.shortfall.updated(self, &members).unaccounted;
         let is_short = absent > 0 || unaccounted.is_some_and(|it| it > 0);
-        is_short.then_some(Uncertainty::BelowExpectedSize { known, expected, absent: 0 })
+        is_short.then_some(Uncertainty::below_expected_size(known, expected, 0))
     }
 }

@@ -92,7 +92,7 @@ impl LifecycleView<'_> {
             Some(Uncertainty::NoMajority { live, known: counts.size() })
         } else if !only_live && known < expected {
             let absent = if self.expected_size().is_none() { absent } else { 0 };
-            Some(Uncertainty::BelowExpectedSize { known, expected, absent })
+            Some(Uncertainty::below_expected_size(known, expected, absent))
         } else if self.view.is_alone()
             && (self.machine.may_be_restarting() || self.may_have_moved())
         {

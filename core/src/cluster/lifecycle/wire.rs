@@ -19,18 +19,21 @@
 use alloc::vec::Vec;
 use core::mem;
 
+use rumormill_contract::{Epoch, Event, Peer, SocketPeer};
+use rumormill_protocols::protocols::lifecycle::{
+    Absentee, Message, Recall, Request, Stage, Status,
+};
+use rumormill_protocols::protocols::membership::{self, Kind, Profile, Record, State, Versioned};
+use rumormill_protocols::protocols::reach;
+use rumormill_protocols::stacks::delivery::Message::Reach;
+use rumormill_protocols::stacks::provider::Message::List;
+use rumormill_protocols::stacks::standard::Message::{Delivery, Neighbors};
+
 use super::{LifecycleView, Machine};
 use crate::cluster::view::NodeView;
 use crate::cluster::{self, Member, Metrics, reach_message};
-use crate::protocols::lifecycle::{Absentee, Message, Recall, Request, Stage, Status};
-use crate::protocols::membership::{self, Kind, Profile, Record, State, Versioned};
-use crate::protocols::reach;
-use crate::stacks::delivery::Message::Reach;
-use crate::stacks::provider::Message::List;
-use crate::stacks::standard::Message::{Delivery, Neighbors};
 use crate::transport::Transport;
 use crate::transport::frame::{ANNOUNCEMENT, Extension, Frame};
-use crate::{Epoch, Event, Peer, SocketPeer};
 
 type ListMessage = membership::Message<SocketPeer>;
 

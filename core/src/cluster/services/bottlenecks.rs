@@ -8,7 +8,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
 
 /// The minimum time between two samples. Callers check once per probe interval (one second by
 /// default), so a value just below that never skips a check.

@@ -33,6 +33,14 @@ pub use flush::Unconfirmed;
 pub(crate) use history::{History, Skipped};
 pub use recent::RecentMessage;
 
+use rumormill_contract::reach::{Millionths, Outcome};
+use rumormill_contract::rumor::{Id, PayloadTooLong, Rumor};
+use rumormill_contract::{Neighborhood, Node, Protocol, SocketPeer};
+use rumormill_protocols::driver::Host;
+use rumormill_protocols::protocols::lifecycle::Flush;
+use rumormill_protocols::protocols::reach::{self, Confirmer, Progress, RecipientSet, Refusal};
+use rumormill_protocols::protocols::streams;
+
 use self::backpressure::Backpressure;
 use self::inbound::Inbound;
 use self::lingering::Lingering;
@@ -43,6 +51,7 @@ use super::Service;
 use super::bottlenecks::Bottlenecks;
 use super::collecting::CollectingService;
 use crate::cluster::config::TICK;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
 use crate::cluster::context::Cx;
 use crate::cluster::event::messages::Messages;
@@ -50,14 +59,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Event, Message, Metrics, Request, Requirement, Warning, reach_message};
-use crate::driver::Host;
-use crate::protocols::lifecycle::Flush;
-use crate::protocols::reach::{self, Confirmer, Progress, RecipientSet, Refusal};
-use crate::protocols::streams;
-use crate::reach::{Millionths, Outcome};
-use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::transport::frame::{Extension, Frame, Receipt};
-use crate::{Neighborhood, Node, Protocol, SocketPeer};
 
 pub(crate) struct Broadcast {
     /// The sequence number of the next message. The number also serves as the *ticket* that
@@ -101,7 +103,7 @@ impl Broadcast {
             Node::new(Neighborhood::new(view.id(), 0), Confirmer::new(view.config.reach()));
         let mut host = Host::new(TICK, seed);
         // At its start the protocol only chooses a random identifier, and sends nothing.
-        host.step(view.now, &mut processing, crate::Event::Start).for_each(drop);
+        host.step(view.now, &mut processing, rumormill_contract::Event::Start).for_each(drop);
         let (next, confirming, reply, has_rejected, inbound, backpressure) = Default::default();
         let next_relay = view.now;
         Self {
@@ -183,7 +185,12 @@ impl Broadcast {
         let among = RecipientSet::These(audience.members);
         self.process(
             cx,
-            crate::Event::Request(reach::Request::Send { ticket, payload: copy, among, goal }),
+            rumormill_contract::Event::Request(reach::Request::Send {
+                ticket,
+                payload: copy,
+                among,
+                goal,
+            }),
         );
         self.take_reply().transpose()?;
         Ok(Request::broadcast(payload))
@@ -348,7 +355,7 @@ impl Broadcast {
         if cx.view.is_epoch_reused && matches!(message, reach::Message::Have { .. }) {
             return;
         }
-        self.process(cx, crate::Event::Message { from, message });
+        self.process(cx, rumormill_contract::Event::Message { from, message });
     }
 
     /// Handles an acknowledgement that another member has relayed. Returns it if the protocol stack
@@ -453,11 +460,20 @@ impl Broadcast {
     ) {
         self.process(
             cx,
-            crate::Event::Request(reach::Request::Has { origin, first, next, key: None }),
+            rumormill_contract::Event::Request(reach::Request::Has {
+                origin,
+                first,
+                next,
+                key: None,
+            }),
         );
     }
 
-    fn process(&mut self, cx: &mut Cx<'_>, event: crate::Event<SocketPeer, Confirmer<SocketPeer>>) {
+    fn process(
+        &mut self,
+        cx: &mut Cx<'_>,
+        event: rumormill_contract::Event<SocketPeer, Confirmer<SocketPeer>>,
+    ) {
         for (to, message) in self.host.step(cx.now, &mut self.processing, event) {
             cx.send(&to, Frame::Extension(Extension::Processing(message)));
         }

@@ -1,5 +1,5 @@
 //! Implements [`linger`](crate::cluster::Config::linger): drives the
-//! [collecting](crate::protocols::collecting) protocol, which carries short writes and broadcasts.
+//! [collecting](rumormill_protocols::protocols::collecting) protocol, which carries short writes and broadcasts.
 //!
 //! The protocol gets each update to the members, whichever collector is chosen. The parts of this service
 //! only make that fast:
@@ -38,16 +38,17 @@ use self::relays::Relays;
 use self::sending::{is_overloaded, send};
 use self::trips::{Delay, Trips};
 pub(crate) use self::update::Update;
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::collecting::{Collecting, Handover, Message, Notice, Request};
+
 use super::Service;
 use super::machine::ServiceMachine;
 use crate::cluster::Config;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::protocols::collecting::{Collecting, Handover, Message, Notice, Request};
 use crate::transport::frame::{Extension, Frame};
 use crate::transport::path::Class;
-use crate::{Event, SocketPeer};
 
 pub(crate) struct CollectingService {
     pub(super) protocol: ServiceMachine<Collecting<SocketPeer>>,

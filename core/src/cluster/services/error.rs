@@ -4,11 +4,12 @@
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_contract::subject::InvalidSubject;
+use rumormill_protocols::protocols::membership::Membership;
+
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::{Member, Recipients, SendError};
-use crate::protocols::membership::Membership;
-use crate::rumor::PayloadTooLong;
-use crate::subject::InvalidSubject;
 
 /// Why a call about a topic, a query or a gauge was refused. Nothing was sent, and nothing has changed.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]

@@ -20,8 +20,8 @@
 use alloc::collections::BTreeMap;
 use core::mem;
 
-use crate::SocketPeer;
-use crate::protocols::fanout::{LAG_PERIODS, Progress, Rank};
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::fanout::{LAG_PERIODS, Progress, Rank};
 
 /// The number of rounds in which a member can catch up behind a new relay, before its lag is blamed
 /// on somebody again.

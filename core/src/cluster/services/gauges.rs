@@ -1,11 +1,11 @@
 //! The gauges of an [`Endpoint`](crate::cluster::Endpoint), and their statistics over the cluster.
 //!
 //! A *gauge* is a named number that each member sets locally. A *collection* aggregates one gauge
-//! over the members, using [`protocols::gauges`](crate::protocols::gauges). Members are selected
+//! over the members, using [`protocols::gauges`](rumormill_protocols::protocols::gauges). Members are selected
 //! and grouped by their tags as recorded in the requesting node's member list.
 //!
 //! ```
-//! # use rumormill_core as rumormill;
+//! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::{Config, Endpoint, Event, Recipients};
 //! use rumormill::{Epoch, SocketPeer};
@@ -29,18 +29,22 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::gauges::{
+    self, Gauges, Group, Message, Notice, Report, Request, Value,
+};
 
 use super::Service;
 use super::error::{ServiceError, addressees};
 use super::machine::ServiceMachine;
-use crate::SocketPeer;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Event, Member, Recipients, Stale};
-use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
-pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
-use crate::subject::Subject;
+use rumormill_contract::subject::Subject;
+pub use rumormill_protocols::protocols::gauges::{CollectionId, MAX_GAUGES};
+
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
 
@@ -164,7 +168,7 @@ impl GaugesService {
         message: Message<SocketPeer>,
     ) {
         if cx.view.serves(from) {
-            self.protocol.step(cx, crate::Event::Message { from, message });
+            self.protocol.step(cx, rumormill_contract::Event::Message { from, message });
             self.report(cx);
         }
     }
@@ -176,7 +180,7 @@ impl GaugesService {
         cx: &mut Cx<'_>,
         request: Request<SocketPeer>,
     ) -> Option<Notice<SocketPeer>> {
-        self.protocol.step(cx, crate::Event::Request(request));
+        self.protocol.step(cx, rumormill_contract::Event::Request(request));
         self.protocol.host.poll_notice()
     }
 

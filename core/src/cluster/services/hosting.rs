@@ -12,11 +12,11 @@
 //! - **Messages** are retransmitted, but are dropped if the peer stops answering or the quota is
 //!   exceeded. The protocol is not notified of such losses. A message may come from a peer that is
 //!   not a neighbour; this does not make the peer a neighbour. A message to a bare address (a
-//!   [contact](crate::Peer::to_contact)) is dropped with a warning.
+//!   [contact](rumormill_contract::Peer::to_contact)) is dropped with a warning.
 //! - **Shutdown.** A leaving node waits until the protocol [is flushed](Protocol::is_flushed). It
 //!   also waits for timers that are due at most one probe interval after the application's latest
 //!   request. The node then stops the protocol, and waits for the messages in flight.
-//! - **State** is stored only for a [`Durable`](crate::Durable) protocol. Its messages and notices
+//! - **State** is stored only for a [`Durable`](rumormill_contract::Durable) protocol. Its messages and notices
 //!   are held until the state is on disk.
 //!
 //! Each protocol has this quota. [`Traffic`] counts what is dropped.
@@ -28,7 +28,7 @@
 //! | messages to be sent | 2 MiB for each member, 32 MiB in all | the newest are dropped; requests are blocked well below the limit |
 //! | messages to be handled | 16 MiB | the newest are dropped |
 //! | unread notices | 16 MiB | the oldest are dropped |
-//! | [calls](crate::Callable) whose results are not taken | 65,536 | calls wait |
+//! | [calls](rumormill_contract::Callable) whose results are not taken | 65,536 | calls wait |
 //! | output that waits for the disk | 512 KiB | timers, messages and requests wait |
 //! | the stored state | 1 MiB [by default](crate::cluster::Config::max_protocol_state) | the protocol is stopped |
 //!
@@ -42,7 +42,6 @@ mod mailbox;
 pub(crate) mod observer;
 mod queue;
 mod quota;
-pub(crate) mod record;
 mod registry;
 mod runner;
 mod status;
@@ -54,25 +53,27 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-pub use self::error::{Problem, ProtocolError, RecoveryError};
+pub use self::error::{Problem, ProtocolError};
 pub(crate) use self::registry::{Guard, Registry};
 use self::runner::Runner;
 pub use self::status::{Exclusion, ProtocolStatus, Traffic};
 pub use self::storage::ProtocolCommit;
 pub(crate) use self::storage::Storage;
+pub use rumormill_contract::record::RecoveryError;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::trace::Section;
+use rumormill_contract::{CallId, Event, Protocol, SocketPeer};
+use rumormill_protocols::driver::Recordable;
+use rumormill_protocols::protocols::negotiation::{Message, Negotiation, ProtocolId, Request};
+
 use super::Service;
 use super::machine::ServiceMachine;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::driver::Recordable;
-use crate::protocols::negotiation::{Message, Negotiation, ProtocolId, Request};
-use crate::subject::Subject;
-use crate::trace::Section;
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
-use crate::{CallId, Event, Protocol, SocketPeer};
 
 pub(crate) struct Hosting {
     negotiation: ServiceMachine<Negotiation<SocketPeer>>,

@@ -1,7 +1,7 @@
 //! The keys of a cluster: storing, listing and rotating them.
 //!
 //! In a rotation, all members install the next key, activate it, store it, and retire their other
-//! keys. Each *operation* of the [`key_rotation`](crate::protocols::key_rotation) protocol advances
+//! keys. Each *operation* of the [`key_rotation`](rumormill_protocols::protocols::key_rotation) protocol advances
 //! a given set of members by one step, and returns a *survey* of their keys. This module chooses
 //! the key and the members, and repeats the operation until the rotation is complete.
 
@@ -13,12 +13,15 @@ use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::driver::Keys;
+use rumormill_protocols::keys::{Key, KeyId, KeyRing};
+use rumormill_protocols::protocols::key_rotation::{
+    MAX_OPERATIONS, Notice, OperationId, Progress, Survey, Task,
+};
+
 use crate::cluster::context::Cx;
 use crate::cluster::{Event, Member, MemberState, Uncertainty};
-use crate::driver::Keys;
-use crate::keys::{Key, KeyId, KeyRing};
-use crate::protocols::key_rotation::{MAX_OPERATIONS, Notice, OperationId, Progress, Survey, Task};
 pub use report::{KeyList, KeyUsage, Rotation, RotationError};
 
 /// The pause before repeating a step that made no progress.
@@ -289,7 +292,7 @@ impl KeyJobs {
         let members = self.key_holders(cx)?;
         let known = members.iter().filter(|it| it.state != MemberState::Left).count() as u32;
         if let Some(expected) = cx.view.config.expected_size.filter(|size| known < *size) {
-            let why = Uncertainty::BelowExpectedSize { known, expected, absent: 0 };
+            let why = Uncertainty::below_expected_size(known, expected, 0);
             return Err(RotationError::Uncertain(why));
         }
         let is_named = |member: &Member| options.without.contains(&member.address());

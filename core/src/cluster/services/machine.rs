@@ -5,12 +5,13 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use rumormill_contract::trace::{Budget, Section};
+use rumormill_contract::{Change, Event, Input, Protocol, SocketPeer};
+use rumormill_protocols::driver::{Host, MAX_TIMERS, Recordable};
+
 use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::driver::{Host, Input, MAX_TIMERS, Recordable};
-use crate::trace::{Budget, Section};
-use crate::{Change, Event, Protocol, SocketPeer};
 
 /// Wraps a service's message in a frame, and sends it with the appropriate traffic class.
 pub(crate) trait Outlet<M> {

@@ -11,7 +11,7 @@
 //! after any failure it can have two holders for a while.
 //!
 //! ```
-//! # use rumormill_core as rumormill;
+//! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::placement::{Options, Task};
 //! use rumormill::cluster::{Config, Endpoint, Output};
@@ -75,6 +75,9 @@ pub use self::ownership::{Ownership, Rebalance};
 use self::serving::Server;
 pub use self::status::{PlacementStatus, ServingStatus, Share};
 pub use self::table::{Candidate, MAX_OWNERS, Table};
+use rumormill_protocols::driver::Recordable;
+use rumormill_protocols::protocols::handover::{Envelope, Leg, Request};
+
 use self::table::{check_owners, check_shards, shard_of};
 use super::Service;
 use super::error::{ServiceError, check_askable, check_usable};
@@ -84,13 +87,11 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Config, ConfigError, Member, SendError, Warning};
-use crate::driver::Recordable;
-use crate::protocols::handover::{Envelope, Leg, Request};
-pub use crate::protocols::handover::{MAX_SHARDS, MAX_STATE, Shard};
-use crate::protocols::membership::Profile;
-use crate::subject::Subject;
-use crate::trace::{Budget, Section};
-use crate::{CallId, SocketPeer};
+use rumormill_contract::subject::Subject;
+use rumormill_contract::trace::{Budget, Section};
+use rumormill_contract::{CallId, SocketPeer};
+pub use rumormill_protocols::protocols::handover::{MAX_SHARDS, MAX_STATE, Shard};
+use rumormill_protocols::protocols::membership::Profile;
 
 /// The name in a trace of the *handover* protocol, which moves shards between members.
 const MACHINE: &str = "handover";

@@ -1,11 +1,11 @@
 //! The queries that an [`Endpoint`](crate::cluster::Endpoint) sends, and its handlers for incoming
 //! queries.
 //!
-//! The node runs [`protocols::queries`](crate::protocols::queries), and can be one of the members
+//! The node runs [`protocols::queries`](rumormill_protocols::protocols::queries), and can be one of the members
 //! that it asks.
 //!
 //! ```
-//! # use rumormill_core as rumormill;
+//! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::queries::Answer;
 //! use rumormill::cluster::{Config, Endpoint, Recipients};
@@ -50,17 +50,19 @@ use self::waiting::Waiting;
 use super::Service;
 use super::error::{ServiceError, addressees, check_usable};
 use super::machine::ServiceMachine;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::config::{TICK, ticks};
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Config, Member, Recipients, SendError};
-pub use crate::protocols::queries::{Answer, QueryId};
-use crate::protocols::queries::{Message, Notice, Queries, Request};
-use crate::subject::Subject;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{Change, Event, SocketPeer};
+pub use rumormill_protocols::protocols::queries::{Answer, QueryId};
+use rumormill_protocols::protocols::queries::{Message, Notice, Queries, Request};
+
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
-use crate::{Change, Event, SocketPeer};
 
 /// A query that a handler of this node has to answer.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -35,9 +35,10 @@ use self::asking::Asking;
 pub use self::incomplete::Incomplete;
 use self::probing::Prober;
 pub use self::result::{Fault, Finding, Link, Party, Reachability, Untested};
+use rumormill_contract::SocketPeer;
+
 use super::Service;
 use super::error::{ServiceError, check_usable};
-use crate::SocketPeer;
 use crate::cluster::Event;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;

@@ -19,12 +19,13 @@
 //! A `QUERY` names the sender of the broadcast in a field of its own. `source` cannot serve for
 //! that, because a client behind NAT appears under a different address. Helpers keep no state.
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::reach::Origin;
+
 use super::broadcast::Broadcast;
 use super::map::MapService;
-use crate::SocketPeer;
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
-use crate::protocols::reach::Origin;
 use crate::transport::frame::{Extension, Frame, Receipt};
 
 /// Forwards, answers or consumes a relayed receipt. If it is an acknowledgement for the protocol

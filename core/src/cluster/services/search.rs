@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::search::{self, Failure, Mode};
 
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::{Event, Member, Notice, Request};
-use crate::protocols::search::{self, Failure, Mode};
 
 /// Identifies a search of this node while it runs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

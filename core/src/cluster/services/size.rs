@@ -6,15 +6,17 @@
 
 use alloc::vec::Vec;
 
-use crate::SocketPeer;
-use crate::analysis::size::sampled;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::analysis::size::sampled;
+use rumormill_protocols::protocols::sample_and_collide::{Failure, Notice as Sampling};
+use rumormill_protocols::protocols::{averaging, system_size};
+use rumormill_protocols::stacks::size_estimator::Notice;
+
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::config::{VALUE_TAG, from_millionths, millionths};
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Event, Member, Warning};
-use crate::protocols::sample_and_collide::{Failure, Notice as Sampling};
-use crate::protocols::{averaging, system_size};
-use crate::stacks::size_estimator::Notice;
 
 /// The confidence level of a size estimate from random-walk samples.
 const CONFIDENCE: f64 = 0.95;

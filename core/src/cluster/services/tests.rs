@@ -6,6 +6,11 @@ use alloc::vec::Vec;
 use core::iter;
 
 use bytes::Bytes;
+use rumormill_contract::reach::Outcome;
+use rumormill_contract::rumor::{Id, Rumor};
+use rumormill_protocols::protocols::search::{Failure, Mode};
+use rumormill_protocols::protocols::topics::Deliveries;
+use rumormill_protocols::protocols::{lifecycle, streams};
 
 use super::broadcast::History;
 use super::keys::RotationError;
@@ -14,11 +19,6 @@ use super::queries::{Answer, Ask};
 use super::*;
 use crate::cluster::testing::{Fixture, Pair, peer};
 use crate::cluster::{Event, Recipients, Request, Requirement, SendError, ServiceError, Warning};
-use crate::protocols::search::{Failure, Mode};
-use crate::protocols::topics::unstable::Deliveries;
-use crate::protocols::{lifecycle, streams};
-use crate::reach::Outcome;
-use crate::rumor::{Id, Rumor};
 
 const SECOND: Duration = Duration::from_secs(1);
 

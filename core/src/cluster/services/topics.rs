@@ -1,10 +1,10 @@
 //! The topics of an [`Endpoint`](crate::cluster::Endpoint): subscriptions and publications.
 //!
-//! The node runs [`protocols::topics`](crate::protocols::topics), and treats itself like any other
+//! The node runs [`protocols::topics`](rumormill_protocols::protocols::topics), and treats itself like any other
 //! member: its own subscriptions also receive what it publishes.
 //!
 //! ```
-//! # use rumormill_core as rumormill;
+//! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::topics::Delivery;
 //! use rumormill::cluster::{Config, Endpoint};
@@ -37,6 +37,9 @@ use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_protocols::protocols::topics::{
+    self, Batch, BatchBuilder, Deliveries, MAX_PAYLOAD, Message, Notice, Request, Topics,
+};
 
 use self::batching::{Batches, Candidate, OpenBatch};
 use self::doubts::{Lost, Unaware};
@@ -46,6 +49,7 @@ use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_epoch, check_joined, check_listed, check_usable};
 use super::fitness::Fitness;
 use super::machine::ServiceMachine;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, required_share};
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
@@ -54,14 +58,15 @@ use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{
     Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
-use crate::protocols::topics::unstable::{Batch, BatchBuilder, Deliveries};
-use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
-pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, Overflow, SubscriptionId};
-use crate::rumor::PayloadTooLong;
-use crate::subject::{Pattern, Subject};
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_contract::{Change, SocketPeer};
+pub use rumormill_protocols::protocols::topics::{
+    MAX_PATTERNS, MAX_SUBSCRIPTIONS, Overflow, SubscriptionId,
+};
+
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
-use crate::{Change, SocketPeer};
 
 /// The maximum number of blocked topics that are examined in each periodic check for slow
 /// subscribers.
@@ -190,8 +195,8 @@ impl TopicsService {
         check_usable(cx.lifecycle)?;
         self.start(cx);
         let request = match overflow {
-            Overflow::Wait => Request::Subscribe(pattern),
             Overflow::Drop => Request::SubscribeToLatest(pattern),
+            _ => Request::Subscribe(pattern),
         };
         match self.request(cx, request) {
             Some(Notice::Subscribed(id)) => Ok(id),
@@ -408,9 +413,9 @@ impl TopicsService {
                 && let Some(lost) = self.machine().lost_before(from, &message)
             {
                 self.refused.remove(&from);
-                self.protocol.step(cx, crate::Event::Message { from, message: lost });
+                self.protocol.step(cx, rumormill_contract::Event::Message { from, message: lost });
             }
-            self.protocol.step(cx, crate::Event::Message { from, message });
+            self.protocol.step(cx, rumormill_contract::Event::Message { from, message });
             self.drain(cx);
         }
     }
@@ -470,8 +475,8 @@ impl TopicsService {
     ) -> u32 {
         self.batches.use_windows(topics::size(topic.as_bytes(), &payload));
         let request = match overflow {
-            Overflow::Wait => Request::Publish { topic, payload, ticket },
             Overflow::Drop => Request::PublishOrDrop(Batch::of(topic, payload), ticket),
+            _ => Request::Publish { topic, payload, ticket },
         };
         self.published += 1;
         cx.metrics.published += 1;
@@ -573,7 +578,7 @@ impl TopicsService {
         cx: &mut Cx<'_>,
         request: Request<SocketPeer>,
     ) -> Option<Notice<SocketPeer>> {
-        self.protocol.step(cx, crate::Event::Request(request));
+        self.protocol.step(cx, rumormill_contract::Event::Request(request));
         self.drain(cx)
     }
 

@@ -1,19 +1,21 @@
-//! Drives the protocol that fetches the [ages](crate::protocols::ages) of copied entries, and answers
+//! Drives the protocol that fetches the [ages](rumormill_protocols::protocols::ages) of copied entries, and answers
 //! the questions of other members from this node's list.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::ages::{Age, Ages, Entry, Message, Request, Settings};
+use rumormill_protocols::protocols::membership::{self, Kind, Membership, Record, State};
+
 use crate::cluster::Config;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::protocols::ages::{Age, Ages, Entry, Message, Request, Settings};
-use crate::protocols::membership::{self, Kind, Membership, Record, State};
 use crate::transport::frame::{Extension, Frame, MAX_AGES};
-use crate::{Event, SocketPeer};
 
 /// The maximum size of an [`Age`] in bytes: member (30), incarnation (5), state (1) and age (10).
 const AGE: usize = 30 + 5 + 1 + 10;

@@ -5,11 +5,12 @@
 
 use alloc::vec::Vec;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::membership::{self, Kind, Record, State};
+use rumormill_protocols::stacks::provider::Message::List;
+
 use crate::cluster::Message;
 use crate::cluster::view::NodeView;
-use crate::protocols::membership::{self, Kind, Record, State};
-use crate::stacks::provider::Message::List;
 
 /// A member that leaves in order announces that itself. After this many probe intervals of suspicion,
 /// its announcement would have arrived.

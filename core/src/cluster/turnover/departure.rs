@@ -1,4 +1,4 @@
-//! Drives the [departure](crate::protocols::departure) protocol. Its messages are encoded as membership
+//! Drives the [departure](rumormill_protocols::protocols::departure) protocol. Its messages are encoded as membership
 //! messages, so every release takes part.
 //!
 //! | message | encoded as |
@@ -9,18 +9,20 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::departure::{Departure, Message, Request, Settings};
+use rumormill_protocols::protocols::membership::record::RECORD;
+use rumormill_protocols::protocols::membership::{self, Kind, MAX_RECORDS, Record, State};
+use rumormill_protocols::stacks::provider::Message::List;
+use rumormill_protocols::stacks::standard::Message::Neighbors;
+
 use super::WINDOW;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::protocols::departure::{Departure, Message, Request, Settings};
-use crate::protocols::membership::record::RECORD;
-use crate::protocols::membership::{self, Kind, MAX_RECORDS, Record, State};
-use crate::stacks::provider::Message::List;
-use crate::stacks::standard::Message::Neighbors;
 use crate::transport::frame::Frame;
-use crate::{Event, SocketPeer};
 
 /// The length of a round.
 const RETRY: Duration = Duration::from_millis(100);

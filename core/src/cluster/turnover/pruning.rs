@@ -1,4 +1,4 @@
-//! Drives the [pruning](crate::protocols::pruning) protocol, on a node whose seeds are
+//! Drives the [pruning](rumormill_protocols::protocols::pruning) protocol, on a node whose seeds are
 //! [complete](Scheduler::CompleteSeeds). Its messages are encoded as membership messages, so every release
 //! answers.
 //!
@@ -13,6 +13,12 @@ use core::net::SocketAddr;
 use core::ops::Range;
 use core::time::Duration;
 
+use rumormill_contract::{Event, Peer, SocketPeer};
+use rumormill_protocols::protocols::membership::{self, Kind, State};
+use rumormill_protocols::protocols::pruning::{self, Message, Notice, Pruning, Request, Settings};
+use rumormill_protocols::stacks::provider::Message::List;
+use rumormill_protocols::stacks::standard::Message::Neighbors;
+
 use super::WINDOW;
 use crate::cluster::config::ticks;
 use crate::cluster::context::Cx;
@@ -21,12 +27,7 @@ use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{self, Config, Member, MemberState, Scheduler, Uncertainty, Warning};
-use crate::protocols::membership::{self, Kind, State};
-use crate::protocols::pruning::{self, Message, Notice, Pruning, Request, Settings};
-use crate::stacks::provider::Message::List;
-use crate::stacks::standard::Message::Neighbors;
 use crate::transport::frame::{ANNOUNCEMENT, Frame};
-use crate::{Event, Peer, SocketPeer};
 
 /// The sequence numbers of the pings. They lie above those of the member list and of the roll call.
 pub(crate) const NUMBERS: Range<u16> = ANNOUNCEMENT - 255..ANNOUNCEMENT;

@@ -1,15 +1,18 @@
-//! Drives the [replacement](crate::protocols::replacement) protocol. Every member answers a joiner, but
+//! Drives the [replacement](rumormill_protocols::protocols::replacement) protocol. Every member answers a joiner, but
 //! only a joiner with [`replace_crashed`](crate::cluster::Config::replace_crashed) asks.
+
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::membership::{self, Kind, Notice, State};
+use rumormill_protocols::protocols::replacement::{
+    Arrival, Forget, Message, Replacement, Request, Settings,
+};
 
 use super::WINDOW;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::{MemberChange, NodeView};
 use crate::cluster::{Member, MemberState};
-use crate::protocols::membership::{self, Kind, Notice, State};
-use crate::protocols::replacement::{Arrival, Forget, Message, Replacement, Request, Settings};
 use crate::transport::frame::{Extension, Frame};
-use crate::{Event, SocketPeer};
 
 /// A crash is detected within this many probe intervals, even by a lone survivor.
 const TIMEOUT: u8 = 120;

@@ -1,8 +1,9 @@
 //! A change of one member, as the services learn of it.
 
+use rumormill_contract::{Change, SocketPeer};
+use rumormill_protocols::protocols::membership::Notice;
+
 use crate::cluster::{Member, MemberState};
-use crate::protocols::membership::Notice;
-use crate::{Change, SocketPeer};
 
 pub(crate) struct MemberChange {
     pub(crate) id: SocketPeer,

@@ -8,11 +8,12 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::protocols::lifecycle::members as neighbors;
+use rumormill_protocols::protocols::membership::{self, Profile};
+use rumormill_protocols::stacks::provider::Provider;
+
 use crate::cluster::{Machine, Member, MemberState};
-use crate::protocols::lifecycle::members as neighbors;
-use crate::protocols::membership::{self, Profile};
-use crate::stacks::provider::Provider;
-use crate::{Peer, SocketPeer};
 
 /// How many departed neighbours of a partial view are remembered.
 const DEPARTED: usize = 64;

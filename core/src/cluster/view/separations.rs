@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
 
 /// Tracks when each member was last in contact. Times are milliseconds since 1970, because the wall
 /// clock keeps running while the host is suspended.
@@ -70,7 +70,7 @@ impl Separations {
 
 #[cfg(test)]
 mod tests {
-    use crate::Epoch;
+    use rumormill_contract::Epoch;
 
     use super::*;
 

@@ -5,7 +5,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+
 use crate::cluster::{Member, MemberState};
 
 #[derive(Default)]

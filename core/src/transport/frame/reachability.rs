@@ -3,11 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_protocols::driver::MAX_DATAGRAM;
 use serde::{Deserialize, Serialize};
-
-use crate::SocketPeer;
-use crate::driver::MAX_DATAGRAM;
-use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The most members that take part in a test.
 pub(crate) const MAX_PARTICIPANTS: usize = 64;
@@ -135,9 +134,9 @@ impl Wire for Control {
 mod tests {
     use bytes::Bytes;
     use proptest::prelude::*;
+    use rumormill_contract::wire::encode_message;
 
     use super::*;
-    use crate::wire::encode_message;
 
     fn encoded(message: &Message) -> Bytes {
         let mut bytes = Vec::new();

@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_protocols::protocols::queries::{self, QueryId};
+use rumormill_protocols::protocols::topics::Message;
 
-use crate::protocols::queries::{self, QueryId};
-use crate::protocols::topics::Message;
 use crate::transport::Transport;
 use crate::transport::frame::Frame;
 use crate::transport::path::{Bulk, Class, Lane};

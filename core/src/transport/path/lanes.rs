@@ -8,8 +8,8 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
 
-use crate::protocols::negotiation::MAX_PROTOCOLS;
-use crate::protocols::path::{Bulk, Content, FRAGMENT, Outgoing};
+use rumormill_protocols::protocols::negotiation::MAX_PROTOCOLS;
+use rumormill_protocols::protocols::path::{Bulk, Content, FRAGMENT, Outgoing};
 
 /// Identifies a lane by the tag byte that begins each of its fragments. The sender assigns lanes to
 /// protocols.

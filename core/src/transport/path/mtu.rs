@@ -9,7 +9,7 @@
 
 use core::time::Duration;
 
-use crate::protocols::path::{LARGEST, MtuDiscovery, MtuMessage};
+use rumormill_protocols::protocols::path::{LARGEST, MtuDiscovery, MtuMessage};
 
 /// The smallest congestion window at which large packets are sent, in bytes. A smaller window
 /// indicates a slow or lossy link, where a large packet would delay the failure detector's probes,

@@ -8,9 +8,10 @@ use alloc::collections::btree_map::{BTreeMap, Entry};
 use core::mem;
 use core::ops::Bound::{Excluded, Unbounded};
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams::BASIC_CREDIT;
+
 use super::Message;
-use crate::SocketPeer;
-use crate::protocols::streams::BASIC_CREDIT;
 
 /// The segments of one origin, ordered by their numbers. A segment that is requested again is
 /// queued only once.
@@ -94,9 +95,9 @@ mod tests {
     use alloc::vec::Vec;
 
     use bytes::Bytes;
+    use rumormill_protocols::protocols::streams::{Content, Part};
 
     use super::*;
-    use crate::protocols::streams::{Content, Part};
     use crate::transport::testing::peer;
 
     fn segment((origin, number): (u16, u64)) -> Message {

@@ -4,9 +4,9 @@
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_protocols::protocols::path::{Ack, Data, ReceiveBuffer};
 
 use super::ACK_DELAY;
-use crate::protocols::path::{Ack, Data, ReceiveBuffer};
 
 #[derive(Default)]
 pub(crate) struct Receiver {

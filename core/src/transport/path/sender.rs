@@ -13,6 +13,13 @@ use core::mem;
 use core::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget::MemoryBudget;
+use rumormill_contract::util::buffer::copy_into;
+use rumormill_contract::wire::{Wire, encode_message};
+use rumormill_protocols::protocols::path::{
+    Ack, Bulk, Data, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer,
+};
 
 use super::congestion::Congestion;
 use super::flows::Flows;
@@ -20,13 +27,6 @@ use super::lanes::Lanes;
 use super::mtu::Mtu;
 use super::queue::SendQueue;
 use super::{Message, MtuMessage, PathStats, Rtt};
-use crate::SocketPeer;
-use crate::protocols::path::{
-    Ack, Bulk, Data, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer,
-};
-use crate::util::budget::MemoryBudget;
-use crate::util::buffer::copy_into;
-use crate::wire::{Wire, encode_message};
 
 /// Probes are at most this far apart, unless a round trip takes longer.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);

@@ -11,10 +11,10 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use rumormill_contract::wire::{Reader, Wire, encode_message};
+use rumormill_protocols::protocols::streams::{Content, Part};
 
 use super::*;
-use crate::protocols::streams::{Content, Part};
-use crate::wire::{Reader, Wire, encode_message};
 
 const LIMIT: usize = 500;
 

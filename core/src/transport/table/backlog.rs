@@ -2,10 +2,11 @@
 
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget;
+
 use super::{BULK_QUEUE, Paths};
-use crate::SocketPeer;
 use crate::transport::path::{Class, Lane, Sender};
-use crate::util::budget;
 
 /// If only one path is backlogged, it may queue this many bytes of paced frames before their writer
 /// has to wait. The longest frame still fits into the rest of the queue.

@@ -1,8 +1,8 @@
 //! Nodes whose wall clocks differ.
 
+use rumormill_contract::reach::Outcome;
 use rumormill_core::cluster::Requirement;
 use rumormill_core::cluster::map::{Snapshot, Write};
-use rumormill_core::reach::Outcome;
 
 use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use rumormill_core::Bias;
+use rumormill_contract::Bias;
 use rumormill_core::cluster::{Outcome, Requirement};
 
 use super::*;

@@ -8,7 +8,7 @@ use std::{iter, mem};
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_core::cluster::{Config, Endpoint};
-use rumormill_core::keys::{Key, KeyRing};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 use super::mail::Mail;
 use super::{MS, Nodes, address};

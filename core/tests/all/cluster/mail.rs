@@ -1,7 +1,7 @@
 //! A minimal hosted protocol.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::{Context, Never, Peer, Protocol};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Context, Never, Peer, Protocol};
 use serde::{Deserialize, Serialize};
 
 /// Reports each request to the applications of all neighbours.
@@ -11,7 +11,7 @@ pub(crate) struct Mail;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(crate) struct Letter(Bytes);
 
-rumormill_core::wire_by_serde!(Letter);
+rumormill_contract::wire_by_serde!(Letter);
 
 impl<P: Peer> Protocol<P> for Mail {
     type Message = Letter;

@@ -4,19 +4,19 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::rand::{RngExt, SeedableRng};
+use rumormill_contract::trace::{Title, replay};
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::topics::Delivery;
 use rumormill_core::cluster::{
     Config, Endpoint, Event, MAX_MESSAGE, Output, Recipients, Requirement, Warning,
 };
-use rumormill_core::keys::{Key, KeyRing};
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::rand::{RngExt, SeedableRng};
-use rumormill_core::stacks::standard::Standard;
-use rumormill_core::trace::{Title, replay};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_protocols::keys::{Key, KeyRing};
+use rumormill_protocols::stacks::standard::Standard;
 
 use super::mail::Mail;
 use super::{MS, address};

@@ -5,9 +5,9 @@ mod epochs;
 
 use std::iter;
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::map::Change;
 use rumormill_core::cluster::{Config, Endpoint, Stale, Warning};
-use rumormill_core::{Epoch, SocketPeer};
 
 use super::{MS, Nodes, address};
 
@@ -83,7 +83,6 @@ fn equal_entropy_is_named_whether_the_seed_or_another_member_has_it() {
     }
 }
 
-#[cfg(feature = "encryption")]
 #[test]
 fn a_short_buffer_is_named_with_and_without_a_key() {
     let keys = "5a".repeat(32).parse().expect("a key");

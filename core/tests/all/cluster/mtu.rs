@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
+use rumormill_contract::wire::{Header, Label, VERSION, decode_frame, encode_frame};
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
-use rumormill_core::unstable::path::Packet;
-use rumormill_core::wire::{Header, Label, VERSION, decode_frame, encode_frame};
+use rumormill_protocols::protocols::path::Packet;
 
 use super::*;
 
@@ -136,7 +136,6 @@ impl Stream {
 #[test]
 fn bulk_data_uses_the_largest_size_that_fits() {
     let node = discovering(|it| it.label = "x".repeat(32));
-    #[cfg(feature = "encryption")]
     let node = node.keys("01".repeat(32).parse().expect("a key"));
     for (mtu, size) in
         [(65_536, 8800), (9000, 8800), (8896, 8300), (8500, 8300), (3900, 3700), (1500, 1200)]

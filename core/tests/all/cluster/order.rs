@@ -3,9 +3,9 @@
 use std::iter;
 
 use proptest::collection::vec;
+use rumormill_contract::subject::{Pattern, Subject};
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Requirement, ServiceError};
-use rumormill_core::subject::{Pattern, Subject};
 
 use super::*;
 

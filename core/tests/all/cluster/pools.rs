@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::map::{Snapshot, Write, WriteError};
 use rumormill_core::cluster::{Config, Endpoint, Recipients, ServiceError};
-use rumormill_core::{Epoch, SocketPeer};
 
 use super::{MS, address};
 

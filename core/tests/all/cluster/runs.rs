@@ -3,7 +3,7 @@
 use std::iter;
 
 use rumormill_core::cluster::topics::Delivery;
-use rumormill_core::keys::{Key, KeyRing};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 use super::*;
 
@@ -114,7 +114,7 @@ proptest! {
 
     #[test]
     fn datagrams_have_the_same_effect_together_as_singly(
-        is_encrypted in any::<bool>().prop_map(|it| it && cfg!(feature = "encryption")),
+        is_encrypted in any::<bool>(),
         length in 200..3000_usize,
         fates in prop::collection::vec(fate(), 0..600),
     ) {

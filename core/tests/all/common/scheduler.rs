@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::rand::{RngExt, SeedableRng};
-use rumormill_core::trace::Record;
-use rumormill_core::{Effect, Effects, Event, Node, Peer, Protocol};
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::rand::{RngExt, SeedableRng};
+use rumormill_contract::trace::Record;
+use rumormill_contract::{Effect, Effects, Event, Node, Peer, Protocol};
 
 use super::{Source, source};
 

@@ -2,16 +2,16 @@
 
 use std::num::{NonZeroU16, NonZeroU32};
 
-use rumormill_core::Ticks;
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_contract::Ticks;
+use rumormill_contract::util::seen::Memory;
+use rumormill_protocols::protocols::periodic_gossip::{
     self, Interest, Mode, Mongering, Removal, Response,
 };
-use rumormill_core::protocols::{
+use rumormill_protocols::protocols::{
     adoption, averaging, cyclon, neighbor_management, random_walk, renyi_erdos, sample_and_collide,
     search, system_size,
 };
-use rumormill_core::seen::Memory;
-use rumormill_core::stacks::{overlay, size_estimator};
+use rumormill_protocols::stacks::{overlay, size_estimator};
 
 pub(crate) const MEMORY: Memory = Memory { origins: 1000, forget_after: Some(3) };
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use rumormill_core::protocols::map::{
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::{Effect, Event, Neighborhood, SocketPeer, Ticks};
+use rumormill_protocols::protocols::fanout::{Route, Zone};
+use rumormill_protocols::protocols::map::{
     Comparison, Dot, Entry, Map, Message, Notice, Replica, Request, Settings, Spread, Timer, Write,
 };
-use rumormill_core::rand::RngExt;
-use rumormill_core::unstable::fanout::{Route, Zone};
-use rumormill_core::{Effect, Event, Neighborhood, SocketPeer, Ticks};
 
 use crate::common::{Machine, Source, peer_at, source};
 

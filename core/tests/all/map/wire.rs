@@ -4,12 +4,14 @@ use std::sync::LazyLock;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::map::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::wire::{
+    Header, Label, Malformed, decode_frame, encode_header, encode_message,
+};
+use rumormill_contract::{Epoch, Event, SocketPeer, Ticks};
+use rumormill_protocols::protocols::map::{
     Entry, InvalidEntry, MAX_KEY, MAX_VALUE, Message, Notice, Request, Settings, Write,
 };
-use rumormill_core::wire::{Header, Label, Malformed, decode_frame, encode_header, encode_message};
-use rumormill_core::{Epoch, Event, SocketPeer, Ticks};
 
 use super::Node;
 use super::group::Group;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::protocols::membership::{
+use rumormill_contract::{Effect, Event, Peer, SocketPeer};
+use rumormill_protocols::protocols::membership::{
     Membership, Message, Notice, Profile, Settings, State, Timer,
 };
-use rumormill_core::{Effect, Event, Peer, SocketPeer};
 
 use crate::common::{Machine, peer_at, source};
 

@@ -1,6 +1,6 @@
 //! Copying the list of another node: to join, to repair a difference, and to merge clusters.
 
-use rumormill_core::protocols::membership::{
+use rumormill_protocols::protocols::membership::{
     Kind, MAX_RECORDS, MIN_MESSAGE, Message, Record, Settings, State, Timer,
 };
 
@@ -165,7 +165,7 @@ fn a_list_is_sent_in_full_pieces_that_begin_with_the_sender() {
             }
             let is_full = used + alive(1).length() > settings.room();
             assert!(
-                next > at && (is_full || records.len() == rumormill_core::MAX_CHANGES - 1),
+                next > at && (is_full || records.len() == rumormill_contract::MAX_CHANGES - 1),
                 "{max_message}"
             );
             at = next;

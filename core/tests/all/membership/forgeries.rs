@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rumormill_core::protocols::membership::{Kind, Message, Record, Settings, State};
+use rumormill_protocols::protocols::membership::{Kind, Message, Record, Settings, State};
 
 use super::group::Group;
 

@@ -1,6 +1,6 @@
 //! Dissemination: which updates a message carries, and how often.
 
-use rumormill_core::protocols::membership::{
+use rumormill_protocols::protocols::membership::{
     MAX_RECORDS, MIN_MESSAGE, Profile, Record, Request, Settings, State, Timer,
 };
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::protocols::membership::{
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::{Effect, Effects, Event, Neighborhood, Node};
+use rumormill_protocols::protocols::membership::{
     Cause, Membership, Message, Notice, Profile, Request, Settings, State, Timer,
 };
-use rumormill_core::rand::RngExt;
-use rumormill_core::{Effect, Effects, Event, Neighborhood, Node};
 
 use crate::common::{Source, sorted, source};
 use crate::counting::allocations;

@@ -1,6 +1,6 @@
 //! The member lists become equal after joins, crashes and partitions.
 
-use rumormill_core::protocols::membership::{Notice, Profile, Request, Settings};
+use rumormill_protocols::protocols::membership::{Notice, Profile, Request, Settings};
 
 use super::group::Group;
 

@@ -1,8 +1,8 @@
 //! A client (`Guest`) copies the member list in fragments, and appears in no member's list.
 
-use rumormill_core::protocols::membership::guest::{Guest, Period};
-use rumormill_core::protocols::membership::{Kind, Message, Record, State};
-use rumormill_core::{Effect, Event, Ticks};
+use rumormill_contract::{Effect, Event, Ticks};
+use rumormill_protocols::protocols::membership::guest::{Guest, Period};
+use rumormill_protocols::protocols::membership::{Kind, Message, Record, State};
 
 use crate::common::{Machine, sent, source};
 

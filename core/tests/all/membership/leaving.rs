@@ -1,6 +1,6 @@
 //! A node that leaves, and how the others report it.
 
-use rumormill_core::protocols::membership::{
+use rumormill_protocols::protocols::membership::{
     Cause, Kind, Message, Notice, Record, Request, State, Timer,
 };
 

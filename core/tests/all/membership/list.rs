@@ -2,7 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use rumormill_core::protocols::membership::{
+use rumormill_protocols::protocols::membership::{
     MIN_MESSAGE, Members, Membership, Notice, Profile, Record, Request, Settings, State,
 };
 

@@ -1,9 +1,9 @@
 //! One node, driven step by step.
 
-use rumormill_core::protocols::membership::{
+use rumormill_contract::{Effect, Event, Peer};
+use rumormill_protocols::protocols::membership::{
     Kind, Membership, Message, Profile, Record, Settings, State, Timer, Versioned,
 };
-use rumormill_core::{Effect, Event, Peer};
 
 use super::small;
 use crate::common::{Machine, sent, source};

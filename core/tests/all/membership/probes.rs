@@ -1,6 +1,8 @@
 //! Failure detection: probes, suspicions and their timeouts.
 
-use rumormill_core::protocols::membership::{Cause, Kind, Notice, Record, Settings, State, Timer};
+use rumormill_protocols::protocols::membership::{
+    Cause, Kind, Notice, Record, Settings, State, Timer,
+};
 
 use super::node::{
     PING, SUSPECTED, Tested, acknowledge, alive, answer, bare, fail, fire, gossip, healthy_period,

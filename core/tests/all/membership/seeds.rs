@@ -1,6 +1,6 @@
 //! Seeds and failed members are tried again and again, with backoff.
 
-use rumormill_core::protocols::membership::{Kind, Notice, Record, Request, State};
+use rumormill_protocols::protocols::membership::{Kind, Notice, Record, Request, State};
 
 use super::node::{fail, healthy_period, news, node, requests};
 use super::small;

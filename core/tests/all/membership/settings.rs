@@ -1,7 +1,7 @@
 //! The presets, and what follows from the settings.
 
-use rumormill_core::Event;
-use rumormill_core::protocols::membership::{
+use rumormill_contract::Event;
+use rumormill_protocols::protocols::membership::{
     MAX_PROFILE, MIN_MESSAGE, Membership, Profile, Record, Settings,
 };
 

@@ -1,10 +1,10 @@
 //! Single steps of the membership.
 
 use proptest::prelude::*;
-use rumormill_core::protocols::membership::{
+use rumormill_contract::{Effect, Event, SocketPeer};
+use rumormill_protocols::protocols::membership::{
     Cause, Kind, Membership, Message, Notice, Profile, Record, Request, State, Timer, Versioned,
 };
-use rumormill_core::{Effect, Event, SocketPeer};
 
 use super::node::{SUSPECTED, fail, member, news, pass_periods, started, state};
 use super::small;
@@ -201,7 +201,7 @@ fn processes_that_claim_the_same_address_are_told() {
 #[test]
 fn addresses_at_which_no_process_listens_are_refused() {
     let mut machine = started(peer_at(1, 5), [peer_at(2, 5)], small());
-    let nowhere = SocketPeer::new(([0, 0, 0, 0], 7).into(), rumormill_core::Epoch(1));
+    let nowhere = SocketPeer::new(([0, 0, 0, 0], 7).into(), rumormill_contract::Epoch(1));
     for peer in [nowhere, peer_at(3, 0)] {
         machine.receive(peer_at(2, 5), news([Record::new(peer, 1, State::Alive)]));
     }
@@ -295,7 +295,7 @@ proptest! {
         let mut shuffled = records.clone();
         let mut random = source(seed);
         for last in (1..shuffled.len()).rev() {
-            let other = rumormill_core::Randomness::below(&mut random, last as u32 + 1) as usize;
+            let other = rumormill_contract::Randomness::below(&mut random, last as u32 + 1) as usize;
             shuffled.swap(last, other);
         }
         prop_assert_eq!(learn(&records), learn(&shuffled));

@@ -1,16 +1,16 @@
 //! The wire format of the membership.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::membership::{
-    BadProfile, Kind, MAX_CONFIRMATIONS, MAX_PROFILE, MAX_RECORDS, Message, Profile, Record,
-    Settings, State, Versioned,
-};
-use rumormill_core::wire::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::wire::{
     DEFAULT_MAX_DATAGRAM, Header, Label, MAX_OVERHEAD, Malformed, decode_frame, encode_frame,
     encode_message,
 };
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::protocols::membership::{
+    BadProfile, Kind, MAX_CONFIRMATIONS, MAX_PROFILE, MAX_RECORDS, Message, Profile, Record,
+    Settings, State, Versioned,
+};
 
 use crate::common::{WidePeer, encoded_length, longest_peer};
 use crate::counting::allocations;

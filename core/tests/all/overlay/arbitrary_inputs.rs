@@ -1,11 +1,11 @@
 //! The overlay keeps its bounds under arbitrary inputs in any order, forged messages included.
 
 use proptest::prelude::*;
-use rumormill_core::protocols::cyclon::{self, Entry, MAX_LENGTH};
-use rumormill_core::protocols::random_walk::{self, Distance, Hop, Mode, Walk};
-use rumormill_core::protocols::{adoption, neighbor_management};
-use rumormill_core::stacks::overlay::{Message, Overlay, Request, Settings};
-use rumormill_core::{Event, Peer, SocketPeer};
+use rumormill_contract::{Event, Peer, SocketPeer};
+use rumormill_protocols::protocols::cyclon::{self, Entry, MAX_LENGTH};
+use rumormill_protocols::protocols::random_walk::{self, Distance, Hop, Mode, Walk};
+use rumormill_protocols::protocols::{adoption, neighbor_management};
+use rumormill_protocols::stacks::overlay::{Message, Overlay, Request, Settings};
 
 use super::adopted;
 use super::group::{Group, group, overlay};

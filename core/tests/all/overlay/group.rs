@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use rumormill_core::protocols::{adoption, cyclon, neighbor_management, random_walk};
-use rumormill_core::stacks::overlay::{Overlay, Settings, Timer};
-use rumormill_core::{Effect, Effects, Event, Node, Peer, Protocol, SocketPeer, Ticks};
+use rumormill_contract::{Effect, Effects, Event, Node, Peer, Protocol, SocketPeer, Ticks};
+use rumormill_protocols::protocols::{adoption, cyclon, neighbor_management, random_walk};
+use rumormill_protocols::stacks::overlay::{Overlay, Settings, Timer};
 
 use super::Process;
 use crate::common::{self, Source, source, view};

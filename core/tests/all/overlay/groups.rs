@@ -1,7 +1,7 @@
 //! Groups that form through one address, and recover from failures.
 
-use rumormill_core::stacks::overlay::{Overlay, Request, Settings};
-use rumormill_core::{Event, Node, Protocol, SocketPeer, Ticks};
+use rumormill_contract::{Event, Node, Protocol, SocketPeer, Ticks};
+use rumormill_protocols::stacks::overlay::{Overlay, Request, Settings};
 
 use super::Process;
 use super::group::{Group, group, overlay};
@@ -97,7 +97,7 @@ fn fifty_join_through_one_seed_and_fill_their_views_and_stay_connected() {
 fn contacts_become_peers() {
     let group = joined(1);
     let mut known = group.nodes.iter().flat_map(|node| node.neighborhood.peers());
-    assert!(known.all(|peer| peer.epoch() == rumormill_core::Epoch(9)));
+    assert!(known.all(|peer| peer.epoch() == rumormill_contract::Epoch(9)));
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Searches for neighbours, and other requests between the layers.
 
-use rumormill_core::protocols::cyclon::{self, Entry};
-use rumormill_core::protocols::random_walk::{self, Hop, Mode, Walk};
-use rumormill_core::protocols::{adoption, neighbor_management};
-use rumormill_core::stacks::overlay::{
+use rumormill_contract::{Effect, Event, Peer};
+use rumormill_protocols::protocols::cyclon::{self, Entry};
+use rumormill_protocols::protocols::random_walk::{self, Hop, Mode, Walk};
+use rumormill_protocols::protocols::{adoption, neighbor_management};
+use rumormill_protocols::stacks::overlay::{
     FIRST_TAG, MAX_SEARCHES, Message, Notice, Overlay, Request, Timer,
 };
-use rumormill_core::{Effect, Event, Peer};
 
 use super::adopted;
 use super::group::assert_layers_match_view;

@@ -1,8 +1,8 @@
 //! An attacker that sends invented peers under its own name.
 
-use rumormill_core::protocols::cyclon::{Entry, MAX_LENGTH, Message as Shuffling};
-use rumormill_core::stacks::overlay::{Message, Overlay, Settings};
-use rumormill_core::{Event, SocketPeer};
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::cyclon::{Entry, MAX_LENGTH, Message as Shuffling};
+use rumormill_protocols::stacks::overlay::{Message, Overlay, Settings};
 
 use super::group::{Group, group, overlay};
 use crate::common::{overlaid, peer_at};

@@ -1,10 +1,10 @@
 //! The overlay without adoption: the node at the end of a walk becomes a neighbour.
 
-use rumormill_core::protocols::cyclon::{self, Cyclon};
-use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
-use rumormill_core::protocols::random_walk::{self, Distance, Mode, RandomWalk};
-use rumormill_core::stacks::overlay::Settings;
-use rumormill_core::{Never, Peer, Route, stack};
+use rumormill_contract::{Never, Peer, Route, stack};
+use rumormill_protocols::protocols::cyclon::{self, Cyclon};
+use rumormill_protocols::protocols::neighbor_management::{self, NeighborManagement};
+use rumormill_protocols::protocols::random_walk::{self, Distance, Mode, RandomWalk};
+use rumormill_protocols::stacks::overlay::Settings;
 
 stack! {
     pub(crate) struct WithoutAdoption<P> notifies Never {

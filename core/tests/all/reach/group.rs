@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::reach::{Notice as Proof, Progress, RecipientSet};
-use rumormill_core::protocols::streams;
-use rumormill_core::rand::RngExt;
-use rumormill_core::reach::{Goal, Millionths, Outcome};
-use rumormill_core::stacks::delivery::{Delivery, Message, Notice, Request, Timer};
-use rumormill_core::{Effect, Effects, Event, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::reach::{Goal, Millionths, Outcome};
+use rumormill_contract::{Effect, Effects, Event, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_protocols::protocols::reach::{Notice as Proof, Progress, RecipientSet};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery::{Delivery, Message, Notice, Request, Timer};
 
 use super::{all_within, settings};
 use crate::common::{Source, peer_at, source};

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::{Endpoint, Event, Outcome, Requirement};
-use rumormill_core::{Epoch, SocketPeer};
 
 const STEP: Duration = Duration::from_millis(10);
 

@@ -1,14 +1,14 @@
 //! Single steps of the confirmation protocol.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::reach::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::reach::{Goal, Millionths, Outcome, Reach};
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_contract::wire::{Header, Label, Malformed, decode_frame, encode_frame};
+use rumormill_contract::{Effect, Epoch, Event, Peer, Protocol, SocketPeer, Ticks};
+use rumormill_protocols::protocols::reach::{
     Confirmer, Message, Notice, Progress, RecipientSet, Refusal, Request, Settings, Tick,
 };
-use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
-use rumormill_core::rumor::PayloadTooLong;
-use rumormill_core::wire::{Header, Label, Malformed, decode_frame, encode_frame};
-use rumormill_core::{Effect, Epoch, Event, Peer, Protocol, SocketPeer, Ticks};
 
 use super::{all_within, settings};
 use crate::common::{self, Machine, armed, notices, peer_at, sent, sorted, source};

@@ -1,6 +1,6 @@
 //! Groups that outlive many origins.
 
-use rumormill_core::protocols::streams::Settings;
+use rumormill_protocols::protocols::streams::Settings;
 
 use super::group::{Faults, Group};
 use super::settings;

@@ -1,8 +1,8 @@
 //! Single steps of a node to which the origin assigns a parent.
 
-use rumormill_core::Event;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{Content, Head, Message, Part, Streams, Timer};
+use rumormill_contract::Event;
+use rumormill_contract::bytes::Bytes;
+use rumormill_protocols::protocols::streams::{Content, Head, Message, Part, Streams, Timer};
 
 use crate::common::{Machine, sent, source};
 

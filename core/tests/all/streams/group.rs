@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::rumor::Rumor;
+use rumormill_contract::{Effect, Effects, Event, Neighborhood, Node};
+use rumormill_protocols::protocols::streams::{
     Message, Notice, PART_OVERHEAD, Request, Settings, Streams, Timer,
 };
-use rumormill_core::rand::RngExt;
-use rumormill_core::rumor::Rumor;
-use rumormill_core::{Effect, Effects, Event, Neighborhood, Node};
 
 use crate::common::{Source, source};
 

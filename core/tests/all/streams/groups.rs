@@ -1,6 +1,6 @@
 //! Groups in which every message arrives, or its number is reported. The seeds are fixed.
 
-use rumormill_core::protocols::streams::Settings;
+use rumormill_protocols::protocols::streams::Settings;
 
 use super::group::{Faults, Group};
 use super::settings;

@@ -5,8 +5,8 @@ use std::hash::{BuildHasher, RandomState};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{Content, Part, Parts};
+use rumormill_contract::bytes::Bytes;
+use rumormill_protocols::protocols::streams::{Content, Part, Parts};
 
 proptest! {
     #[test]

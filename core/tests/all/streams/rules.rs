@@ -2,12 +2,12 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::renyi_erdos::Fanout;
-use rumormill_core::protocols::streams::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Effect, Event, Protocol};
+use rumormill_protocols::protocols::renyi_erdos::Fanout;
+use rumormill_protocols::protocols::streams::{
     Content, Head, Message, Notice, PART_OVERHEAD, Part, Request, Settings, Streams, Timer,
 };
-use rumormill_core::{Effect, Event, Protocol};
 
 use super::small;
 use crate::common::{Machine, WidePeer, armed, encoded_length, notices, sent, sorted, source};

@@ -1,10 +1,10 @@
 //! Message stability, as other nodes see it.
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Effect, Event, Neighborhood, Node};
+use rumormill_protocols::protocols::streams::{
     Content, Head, Message, Notice, PART_OVERHEAD, Part, Request, Settings, Streams, Timer,
 };
-use rumormill_core::{Effect, Event, Neighborhood, Node};
 
 use crate::common::{Machine, armed, notices, sent, sorted, source};
 

@@ -1,12 +1,12 @@
 //! Single steps of streams, and forged messages.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::rumor::{PayloadTooLong, Rumor};
+use rumormill_contract::{Effect, Event, Ticks};
+use rumormill_protocols::protocols::streams::{
     ANY, Content, Head, Message, NotSent, Notice, Part, Request, Settings, Streams, Timer,
 };
-use rumormill_core::rumor::{PayloadTooLong, Rumor};
-use rumormill_core::{Effect, Event, Ticks};
 
 use super::small;
 use crate::common::{Machine, NoDraw, armed, notices, rumor_of, sent, source};

@@ -1,6 +1,6 @@
 //! Groups in which the applications of some nodes accept no messages.
 
-use rumormill_core::protocols::streams::Settings;
+use rumormill_protocols::protocols::streams::Settings;
 
 use super::group::{Faults, Group};
 use super::settings;

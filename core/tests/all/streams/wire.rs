@@ -1,15 +1,15 @@
 //! The wire format of streams.
 
 use proptest::prelude::*;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::streams::{
-    Content, Head, MAX_HEADS, Message, PART_OVERHEAD, Part, Settings,
-};
-use rumormill_core::wire::{
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::wire::{
     DEFAULT_MAX_DATAGRAM, Header, Label, MAX_OVERHEAD, Malformed, decode_frame, encode_frame,
     encode_message,
 };
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_protocols::protocols::streams::{
+    Content, Head, MAX_HEADS, Message, PART_OVERHEAD, Part, Settings,
+};
 
 use super::settings;
 use crate::common::longest_peer;

@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use rumormill_core::{CallId, Callable, SocketPeer};
+use rumormill_contract::{CallId, Callable, SocketPeer};
 
 use super::{ProtocolError, ProtocolHandle};
 use crate::cluster::shared::{TIMEOUT, countdown};
@@ -28,7 +28,7 @@ struct Open<X> {
 
 impl<X: Callable<SocketPeer>> ProtocolHandle<X> {
     /// Calls the protocol on this node, and waits for its answer. Calls queue in FIFO order until
-    /// the protocol has started and has [capacity](rumormill_core::Protocol::has_room). A dropped
+    /// the protocol has started and has [capacity](rumormill_contract::Protocol::has_room). A dropped
     /// call may still take effect.
     ///
     /// # Errors

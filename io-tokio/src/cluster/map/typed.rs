@@ -4,7 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::map::{Item, Write, WriteError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

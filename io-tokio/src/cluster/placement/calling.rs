@@ -5,7 +5,7 @@ use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::CallId;
+use rumormill_contract::CallId;
 
 use super::{Placement, Problem};
 use crate::cluster::queries::CallError;

@@ -4,7 +4,7 @@ use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::unstable::queueing::submit_call;
+use rumormill_core::cluster::endpoint::queueing::submit_call;
 
 use super::{CallError, Callee, QueryId, waiting};
 use crate::cluster::Cluster;

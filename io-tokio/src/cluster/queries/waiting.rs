@@ -5,8 +5,8 @@ use std::mem;
 use std::ops::ControlFlow::{Break, Continue};
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queueing::{self, Submitted, Ticket};
 use rumormill_core::cluster::{Endpoint, ServiceError};
-use rumormill_core::unstable::queueing::{self, Submitted, Ticket};
 use tokio::time::Instant;
 
 use super::QueryId;

@@ -2,7 +2,7 @@
 //! can also wait until the subscribers confirm it.
 
 use bytes::Bytes;
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::topics::Overflow;
 use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
 use tokio::task::coop;

@@ -4,7 +4,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use rumormill_core::unstable::text::printable;
+use rumormill_contract::util::text::printable;
 
 use super::{Advertise, list, prefer};
 use crate::net::addresses::check_advertised_ip;

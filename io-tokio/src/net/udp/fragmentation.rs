@@ -3,7 +3,7 @@
 
 use std::io;
 
-use rumormill_core::driver::Transmit;
+use rumormill_protocols::driver::Transmit;
 use rustix::io::Errno;
 use rustix::net::sockopt::{self, Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery};
 use tokio::net::UdpSocket;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::CallId;
+use rumormill_contract::CallId;
 use rumormill_tokio::cluster::hosting::{ProtocolError, ProtocolHandle};
 use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
 use tokio::task::JoinSet;

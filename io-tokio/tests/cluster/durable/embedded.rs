@@ -6,9 +6,9 @@ use std::time::Duration;
 use proptest::prelude::*;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_contract::{CallId, Epoch, SocketPeer};
 use rumormill_core::cluster::hosting::{ProtocolCommit, ProtocolError, RecoveryError};
 use rumormill_core::cluster::{Endpoint, EndpointBuilder, NotReady, Output, StartError};
-use rumormill_core::{CallId, Epoch, SocketPeer};
 
 use super::ledger::{Ledger, Op};
 use crate::support::secs;

@@ -3,7 +3,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use rumormill_core::{Context, Durable, Never, Peer, Protocol};
+use rumormill_contract::{Context, Durable, Never, Peer, Protocol};
 use serde::{Deserialize, Serialize};
 use tempfile::tempdir;
 

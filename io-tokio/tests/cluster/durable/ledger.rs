@@ -1,6 +1,8 @@
 //! A counter that reveals its total in messages, notices and answers.
 
-use rumormill_core::{CallId, Callable, Context, Durable, Encoded, Protocol, SocketPeer, Ticks};
+use rumormill_contract::{
+    CallId, Callable, Context, Durable, Encoded, Protocol, SocketPeer, Ticks,
+};
 use serde::{Deserialize, Serialize};
 
 /// Format 0 is not durable, and format 2 counts in hundredths.
@@ -19,7 +21,7 @@ pub(crate) struct Padding(String, #[serde(skip)] bool);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(crate) struct Total(u64);
 
-rumormill_core::wire_by_serde!(Total);
+rumormill_contract::wire_by_serde!(Total);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(crate) enum Op {

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Endpoint, Event};
 use rumormill_tokio::{Cluster, epoch_now};

@@ -1,8 +1,8 @@
 //! What an attacker without the key can do with datagrams: record, repeat, redirect and change them.
 
 use proptest::prelude::*;
-use rumormill_core::driver::session::OpenError;
-use rumormill_core::wire::{Malformed, VERSION};
+use rumormill_contract::wire::{Malformed, VERSION};
+use rumormill_protocols::driver::session::OpenError;
 
 use super::network::{Datagram, Network, address, ring};
 

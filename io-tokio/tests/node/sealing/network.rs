@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 
-use rumormill_core::SocketPeer;
-use rumormill_core::driver::session::{OpenError, Opened, Sealed, Sessions};
-use rumormill_core::wire::Label;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::Label;
+use rumormill_protocols::driver::session::{OpenError, Opened, Sealed, Sessions};
 use rumormill_tokio::KeyRing;
 
 use crate::support::plain_sessions;

@@ -1,7 +1,7 @@
 //! Nodes without a key complete a handshake, and then send their frames in plaintext.
 
-use rumormill_core::driver::session::OpenError;
-use rumormill_core::wire::{Malformed, VERSION};
+use rumormill_contract::wire::{Malformed, VERSION};
+use rumormill_protocols::driver::session::OpenError;
 
 use super::network::{Network, label};
 use crate::support::plain_sessions;

@@ -1,7 +1,7 @@
 //! Replacing the key of a cluster while messages flow.
 
-use rumormill_core::driver::session::{KeyState, OpenError, Sessions};
-use rumormill_core::keys::KeyRefused;
+use rumormill_protocols::driver::session::{KeyState, OpenError, Sessions};
+use rumormill_protocols::keys::KeyRefused;
 use rumormill_tokio::{KeyId, MAX_KEYS};
 
 use super::network::{Network, ring};

@@ -2,7 +2,7 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::driver::session::{OVERHEAD, Opened, Sealed};
+use rumormill_protocols::driver::session::{OVERHEAD, Opened, Sealed};
 
 use super::network::{Datagram, Network, address, peer};
 

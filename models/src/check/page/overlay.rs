@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::f64::consts::TAU;
 
-use crate::ModelPeer;
-use crate::world::Views;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Views;
 
 // Lengths are in pixels.
 const SIDE: f64 = 150.0;

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use rumormill_core::{Context, Never, Ticks, wire_by_serde};
+use rumormill_contract::{Context, Never, Ticks, wire_by_serde};
 use serde::{Deserialize, Serialize};
 
 use super::*;

@@ -1,7 +1,8 @@
 //! Chooses the [`Style`] in which the processes of a stress scenario drive their endpoints.
 
+use rumormill_engine::simulate::seeded;
+
 use super::Generator;
-use crate::simulate::seeded;
 use crate::stress::Scenario;
 use crate::stress::scenario::{Action, Reader, Style};
 

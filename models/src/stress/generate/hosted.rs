@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use rumormill_core::cluster::Limits;
+use rumormill_engine::simulate::seeded;
 
 use super::{Generator, KINDS};
-use crate::simulate::seeded;
 use crate::stress::hosted::StressCheck;
 use crate::stress::scenario::{Action, Scenario, Step};
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use rumormill_engine::simulate::seeded;
+
 use super::Generator;
-use crate::simulate::seeded;
 use crate::stress::Scenario;
 use crate::stress::scenario::{Action, Burst, Writes};
 

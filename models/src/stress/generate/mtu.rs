@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
+use rumormill_engine::simulate::{below, seeded};
+
 use super::Generator;
-use crate::simulate::{below, seeded};
 use crate::stress::Scenario;
 
 /// An arbitrary constant that is mixed into the seed. It makes the random choices about MTUs

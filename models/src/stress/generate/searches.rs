@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::protocols::search::{MAX_RESULT, Mode};
+use rumormill_protocols::protocols::search::{MAX_RESULT, Mode};
 
 use super::Generator;
 use crate::stress::scenario::{Action, Search};

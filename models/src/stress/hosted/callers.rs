@@ -8,7 +8,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rumormill_core::CallId;
+use rumormill_contract::CallId;
 use rumormill_core::cluster::Endpoint;
 
 use super::target::Target;

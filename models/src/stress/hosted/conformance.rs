@@ -1,5 +1,5 @@
 //! Tests that real `Endpoint`s treat a hosted (user-defined) protocol as the model checker assumes.
-//! The assumptions are those of its [hosted world](crate::world::hosted).
+//! The assumptions are those of its [hosted world](rumormill_engine::world::hosted).
 //!
 //! A *spy* protocol logs all that it observes, including its *view*: the peers that it is told are
 //! up. The log is then checked against the model's rules.
@@ -13,15 +13,15 @@ mod storage;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rumormill_core::{Change, SocketPeer};
+use rules::{Behaviour, replay};
+use rumormill_contract::{Change, SocketPeer};
+use spy::{Entry, Input, LOG, Spy};
 
 use super::target::Target;
 use super::{Calls, Start, StressCheck, Typed};
 use crate::ClusterProperty;
 use crate::stress::Scenario;
 use crate::stress::scenario::{Action, Fate, Fault, Step};
-use rules::{Behaviour, replay};
-use spy::{Entry, Input, LOG, Spy};
 
 /// The spy protocol under test. Its property is the model's fairness assumption: eventually all
 /// views stay correct, and each node has heard from every running node.

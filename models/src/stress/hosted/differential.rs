@@ -9,12 +9,12 @@ mod protocol;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rumormill_core::{Bias, Peer, Ticks};
+use engines::{Case, Check, Observation, ROUND, observe};
+use rumormill_contract::{Bias, Peer, Ticks};
+use rumormill_engine::ModelPeer;
 use stateright::{Checker, Model};
 
-use crate::ModelPeer;
 use crate::check::CheckError;
-use engines::{Case, Check, Observation, ROUND, observe};
 
 const FALSE_ALARM: f64 = 1e-9;
 /// The number of final states of a protocol that are judged one by one.

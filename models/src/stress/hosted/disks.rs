@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rumormill_core::cluster::hosting::ProtocolCommit;
+use rumormill_engine::simulate::{Source, below, seeded};
 
 use super::report::Activity;
-use crate::simulate::{Source, below, seeded};
 use crate::stress::Scenario;
 use crate::stress::sim::process::Process;
 

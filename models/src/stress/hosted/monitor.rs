@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use rumormill_core::cluster::EndpointBuilder;
+use rumormill_engine::property::PropertyKind;
+use rumormill_engine::world::state_lines;
 
 use super::callers::Callers;
 use super::disks::Disks;
@@ -15,9 +17,7 @@ use super::step_log::StepLog;
 use super::target::{Claim, Seen, Target};
 use super::timeline::timeline;
 use super::{Finished, MINUTE, StressCheck};
-use crate::cluster_property::state_lines;
 use crate::linearizability::HistoryError;
-use crate::property::PropertyKind;
 use crate::stress::sim::process::{Pid, Process};
 use crate::stress::violation::Verdict;
 use crate::stress::{Invariant, Run, Scenario};

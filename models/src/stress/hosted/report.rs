@@ -4,11 +4,12 @@
 use std::fmt;
 use std::ops::AddAssign;
 
+use rumormill_engine::property::title;
+use rumormill_engine::random::count;
+
 use super::NODES;
 use super::target::Claim;
 use crate::linearizability::HistoryError;
-use crate::property::title;
-use crate::random::count;
 use crate::stress::{Coverage, Scenario, Violation};
 
 /// The statistics of a check that passed.

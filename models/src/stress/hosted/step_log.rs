@@ -8,11 +8,11 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rumormill_core::unstable::hosting::{Observation, Observer};
-use rumormill_core::{Event, Protocol, SocketPeer};
+use rumormill_contract::{Event, Protocol, SocketPeer};
+use rumormill_core::cluster::builder::{Observation, Observer};
+use rumormill_engine::world::changed_fields;
 
 use crate::stress::sim::process::{Pid, Process};
-use crate::world::changed_fields;
 
 /// The maximum number of steps that a counterexample shows.
 const SHOWN: usize = 30;

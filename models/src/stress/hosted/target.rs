@@ -4,18 +4,18 @@
 use std::any::Any;
 use std::time::Duration;
 
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{CallId, Protocol, SocketPeer};
+use rumormill_core::cluster::builder::host_observed;
 use rumormill_core::cluster::hosting::ProtocolError;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
-use rumormill_core::unstable::hosting::host_observed;
-use rumormill_core::wire::Wire;
-use rumormill_core::{CallId, Protocol, SocketPeer};
+use rumormill_engine::property::PropertyKind;
 
 use super::callers::Answers;
 use super::disks::Records;
 use super::step_log::StepLog;
 use crate::check::calls::{Calls, HistoryOracle, LINEARIZABLE};
 use crate::check::start::Start;
-use crate::property::PropertyKind;
 use crate::stress::sim::process::Pid;
 use crate::{ClusterProperty, ClusterState};
 

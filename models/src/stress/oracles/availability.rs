@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rumormill_core::cluster::{Config, Member, Recipients, Requirement, Scheduler, Stale};
-use rumormill_core::protocols::membership::Cause;
+use rumormill_protocols::protocols::membership::Cause;
 
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;

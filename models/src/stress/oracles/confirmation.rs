@@ -4,7 +4,7 @@
 //! `Met` if the sender believes that the quorum was reached. The *holders* are the members that
 //! really have the message or write.
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::Outcome;
 
 use crate::stress::scenario::{Confirmation, Quorum};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rumormill_core::cluster::map::Item;
-use rumormill_core::protocols::map::Dot;
+use rumormill_protocols::protocols::map::Dot;
 
 use crate::stress::sim::process::Pid;
 use crate::stress::sim::workload::NOISE;

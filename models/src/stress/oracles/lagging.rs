@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 
 use super::history::Version;
 use super::map::MapOracle;

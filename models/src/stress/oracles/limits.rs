@@ -1,5 +1,7 @@
 //! Checks that the tables and queues of the running members stay within their configured limits.
 
+use rumormill_core::cluster::config::layers::MachineSettings;
+
 use crate::stress::sim::cluster::Cluster;
 use crate::stress::sim::process::Pid;
 use crate::stress::violation::{Verdict, ensure};

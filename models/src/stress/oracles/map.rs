@@ -8,10 +8,10 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::Outcome;
 use rumormill_core::cluster::map::{Change, Item, WriteId};
-use rumormill_core::protocols::map::Dot;
+use rumormill_protocols::protocols::map::Dot;
 
 use super::confirmation::Claim;
 use super::history::{self, History, PLAIN, Shown, Version, Written, identify};

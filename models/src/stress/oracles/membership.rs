@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::{Event, Member};
 
 use crate::stress::coverage::Counter;

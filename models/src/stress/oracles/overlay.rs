@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::{Aggregate, Size};
-use rumormill_core::protocols::sample_and_collide::Failure;
+use rumormill_protocols::protocols::sample_and_collide::Failure;
 
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;

@@ -13,9 +13,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use rumormill_contract::{CallId, SocketPeer};
 use rumormill_core::cluster::placement::{Job, Shard, Task};
 use rumormill_core::cluster::queries::CallError;
-use rumormill_core::{CallId, SocketPeer};
 
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;

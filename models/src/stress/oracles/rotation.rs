@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use rumormill_core::cluster::{Rotation, RotationError};
-use rumormill_core::keys::{KeyId, KeyRing};
+use rumormill_protocols::keys::{KeyId, KeyRing};
 
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;

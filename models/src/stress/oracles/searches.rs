@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::{Hit, SearchId};
-use rumormill_core::protocols::search::{MAX_RESULTS, Mode};
+use rumormill_protocols::protocols::search::{MAX_RESULTS, Mode};
 
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;

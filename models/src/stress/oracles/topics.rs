@@ -12,8 +12,9 @@ use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
-use rumormill_core::subject::{Pattern, Subject};
 
 pub(crate) use self::publishing::check_overflow;
 use crate::stress::Invariant;

@@ -6,9 +6,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use rumormill_engine::simulate::below;
+
 use super::cluster::Cluster;
 use super::process::Pid;
-use crate::simulate::below;
 use crate::stress::coverage::Counter;
 
 pub(super) const ADDRESS: SocketAddr =

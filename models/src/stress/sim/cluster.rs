@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::Member;
-use rumormill_core::keys::{Key, KeyRing};
+use rumormill_engine::simulate::{EventQueue, Source};
+use rumormill_protocols::keys::{Key, KeyRing};
 
 use super::audience::Audiences;
 use super::disk::Disk;
@@ -16,7 +17,6 @@ use super::driver::Driver;
 use super::fingerprint::Fingerprint;
 use super::knowledge::Knowledge;
 use super::process::{Pid, Pids, Process, State};
-use crate::simulate::{EventQueue, Source};
 use crate::stress::coverage::Counters;
 use crate::stress::violation::Failure;
 use crate::stress::{Invariant, Scenario};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rumormill_core::cluster::map::{Commit, Snapshot};
+use rumormill_engine::simulate::below;
 
 use super::cluster::Cluster;
 use super::process::Pid;
-use crate::simulate::below;
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
 use crate::stress::oracles::history::Shown;

@@ -7,15 +7,15 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::CallId;
+use rumormill_contract::CallId;
 use rumormill_core::cluster::map::{Change, Commit, WatchId};
 use rumormill_core::cluster::placement::Job;
 use rumormill_core::cluster::queries::{CallError, Query, QueryId, Reply};
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Member, Output};
-use rumormill_core::driver::Transmit;
-use rumormill_core::protocols::topics::unstable::Deliveries;
-use rumormill_core::unstable::transmit::Transmits;
+use rumormill_protocols::driver::Transmit;
+use rumormill_protocols::driver::transmit::Transmits;
+use rumormill_protocols::protocols::topics::Deliveries;
 
 use super::socket::LONGEST_BATCH;
 use crate::stress::scenario::Style;

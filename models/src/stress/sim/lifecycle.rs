@@ -7,16 +7,16 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rumormill_contract::rand::RngExt;
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::mechanisms;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
-use rumormill_core::keys::KeyRing;
-use rumormill_core::rand::RngExt;
-use rumormill_core::unstable::mechanisms;
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_engine::simulate::below;
+use rumormill_protocols::keys::KeyRing;
 
 use super::cluster::address;
 use super::process::{Clock, Nat, Pid, Process, State};
 use super::{ClusterSim, FLUSH_TIMEOUT, balancer, disk, workload};
-use crate::simulate::below;
 use crate::stress::coverage::Counter;
 use crate::stress::oracles::overlay;
 use crate::stress::oracles::queries::{ZONE, zone};

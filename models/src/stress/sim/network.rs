@@ -4,7 +4,8 @@
 use std::mem;
 use std::time::Duration;
 
-use crate::simulate::{Source, below};
+use rumormill_engine::simulate::{Source, below};
+
 use crate::stress::coverage::{Counter, Counters};
 use crate::stress::scenario::{Fate, Fault};
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
+use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::placement::{Job, Shard};
 use rumormill_core::cluster::queries::RequestId;
 use rumormill_core::cluster::{Endpoint, Event};

@@ -16,6 +16,7 @@
 use std::time::Duration;
 
 use rumormill_core::cluster::MemberState;
+use rumormill_core::cluster::config::layers::MachineSettings;
 
 use super::ClusterSim;
 use super::process::Pid;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use rumormill_core::Peer;
+use rumormill_contract::Peer;
+use rumormill_contract::rand::RngExt;
 use rumormill_core::cluster::{NextKey, RotateOptions};
-use rumormill_core::keys::Key;
-use rumormill_core::rand::RngExt;
+use rumormill_protocols::keys::Key;
 
 use super::lifecycle::BEGINNING;
 use super::process::{Pid, State};

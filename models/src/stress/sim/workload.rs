@@ -16,10 +16,10 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::rand::RngExt;
 use rumormill_core::cluster::{MAX_MESSAGE, Recipients, Requirement};
-use rumormill_core::rand::RngExt;
+use rumormill_engine::simulate::seeded;
 
-use crate::simulate::seeded;
 use crate::stress::scenario::{Confirmation, Quorum};
 
 /// The timeout of confirmed operations, equal to the library's default. It applies first to the

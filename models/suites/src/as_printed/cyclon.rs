@@ -54,7 +54,7 @@
 //! - A view contains no peer twice. It can grow beyond MAX-DEGREE peers, since only line 28
 //!   enforces that limit.
 
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize};
 
 /// The shuffle period. One tick stands for the listing's 60 s.

@@ -1,9 +1,9 @@
 //! Compares the formulas of "Gossip based dissemination" with the exact values of push gossip in
 //! lockstep rounds.
 
-use rumormill_core::analysis::lockstep::Lockstep;
-use rumormill_core::analysis::{Group, Refused, Targets};
-use rumormill_core::protocols::periodic_gossip::Mode;
+use rumormill_protocols::analysis::lockstep::Lockstep;
+use rumormill_protocols::analysis::{Group, Refused, Targets};
+use rumormill_protocols::protocols::periodic_gossip::Mode;
 use serde::Serialize;
 
 use super::dissemination::{decrease, half_life, load, uninfected, until_99_percent};

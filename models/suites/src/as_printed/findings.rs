@@ -11,9 +11,9 @@ mod search;
 mod shuffle;
 mod walk;
 
-use rumormill_core::{Effect, Neighborhood, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Application, Snapshot};
+use rumormill_contract::{Effect, Neighborhood, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Application, Snapshot};
 
 use crate::Suite;
 

@@ -59,8 +59,8 @@
 //! - The text of a query is not modelled. A setting says whether a process has a matching file.
 //! - `echo` notifies the application with an [`Echo`].
 
-use rumormill_core::rumor::Id;
-use rumormill_core::{Context, Never, Peer, Protocol, as_set};
+use rumormill_contract::rumor::Id;
+use rumormill_contract::{Context, Never, Peer, Protocol, as_set};
 use serde::{Deserialize, Serialize};
 
 /// The number of neighbours that receive a query.

@@ -52,7 +52,7 @@
 //! - A view never contains the process itself (the paper's Interface 2), so line 23 does nothing if
 //!   `n` is the process itself.
 
-use rumormill_core::{Context, Peer, Protocol, Ticks, as_set};
+use rumormill_contract::{Context, Peer, Protocol, Ticks, as_set};
 use serde::{Deserialize, Serialize};
 
 /// The heartbeat period, ∆ in the listing. The driver decides how long a tick is.
@@ -108,8 +108,8 @@ pub struct HeartBeat;
 impl<P: Peer> Protocol<P> for NeighborManagement<P> {
     type Message = Ping;
     type Timer = HeartBeat;
-    type Request = rumormill_core::Never;
-    type Notice = rumormill_core::Never;
+    type Request = rumormill_contract::Never;
+    type Notice = rumormill_contract::Never;
 
     fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
         context.set_timer(PERIOD, HeartBeat);

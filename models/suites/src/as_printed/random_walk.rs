@@ -53,7 +53,7 @@
 //! - A view never contains the process itself (the paper's Interface 2), so line 28 does nothing if
 //!   `n` is the process itself.
 
-use rumormill_core::{Context, Never, Peer, Protocol};
+use rumormill_contract::{Context, Never, Peer, Protocol};
 use serde::{Deserialize, Serialize};
 
 /// Random walks, as printed.

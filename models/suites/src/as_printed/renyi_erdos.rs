@@ -27,7 +27,7 @@
 //! - The paper does not say when a message is delivered. Here it counts as delivered once it is in
 //!   `Received`.
 
-use rumormill_core::{Context, Never, Peer, Protocol, as_set};
+use rumormill_contract::{Context, Never, Peer, Protocol, as_set};
 use serde::{Deserialize, Serialize};
 
 /// Rényi-Erdős broadcast, as printed.

@@ -1,6 +1,6 @@
 //! What a suite assumes beyond its description.
 
-use rumormill_models::world::Scheduler;
+use rumormill_engine::world::Scheduler;
 
 /// The assumptions of a model with this scheduler, in plain words.
 pub(crate) fn assumptions(scheduler: Scheduler) -> Vec<String> {

@@ -7,14 +7,14 @@
 use std::io;
 use std::time::Instant;
 
-use rumormill_core::Protocol;
-use rumormill_core::trace::Title;
-use rumormill_models::ModelPeer;
-use rumormill_models::erased::ErasedModel;
-use rumormill_models::exact::export::Size;
-use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict};
-use rumormill_models::stateright::Search;
-use rumormill_models::world::{Application, Setting, World, WorldBuilder, WorldError};
+use rumormill_contract::Protocol;
+use rumormill_contract::trace::Title;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::erased::ErasedModel;
+use rumormill_engine::exact::export::Size;
+use rumormill_engine::explore::{Exploration, Limits, Progress, Property, Verdict};
+use rumormill_engine::stateright::Search;
+use rumormill_engine::world::{Application, Setting, World, WorldBuilder, WorldError};
 
 use super::assumptions::assumptions;
 use super::exact::{self, ExactReport, Format, Questions};

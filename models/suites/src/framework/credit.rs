@@ -11,12 +11,11 @@
 
 use std::collections::HashMap;
 
-use rumormill_core::Randomness;
-use rumormill_core::trace::Title;
-use rumormill_models::erased::ErasedModel;
-use rumormill_models::erased::unstable::trace_through;
-use rumormill_models::exact::seeded;
-use rumormill_models::world::{Action, Successors};
+use rumormill_contract::Randomness;
+use rumormill_contract::trace::Title;
+use rumormill_engine::erased::{ErasedModel, trace_through};
+use rumormill_engine::exact::seeded;
+use rumormill_engine::world::{Action, Successors};
 
 use super::report::{Catch, SuiteError};
 use crate::{SeededBug, Suite, bugs};

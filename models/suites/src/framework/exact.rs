@@ -8,13 +8,13 @@
 use std::io;
 use std::time::Instant;
 
-use rumormill_models::exact::export::{Size, write_dot, write_drn};
-use rumormill_models::exact::{
+use rumormill_engine::exact::export::{Size, write_dot, write_drn};
+use rumormill_engine::exact::{
     Effort, Exact, Extremes, Reward, Sample, Sampled, sample_space, seeded,
 };
-use rumormill_models::explore::{Exploration, PropertyKind};
-use rumormill_models::space::{PropertyInfo, Space};
-use rumormill_models::world::{Scheduler, Successors, WorldError};
+use rumormill_engine::explore::{Exploration, PropertyKind};
+use rumormill_engine::space::{PropertyInfo, Space};
+use rumormill_engine::world::{Scheduler, Successors, WorldError};
 use serde::Serialize;
 
 use super::report::SuiteError;

@@ -5,9 +5,9 @@
 
 use std::time::Instant;
 
-use rumormill_models::erased::ErasedModel;
-use rumormill_models::explore::{Limits, PropertyKind};
-use rumormill_models::stateright::unstable::check_surely;
+use rumormill_engine::erased::ErasedModel;
+use rumormill_engine::explore::{Limits, PropertyKind};
+use rumormill_engine::stateright::check_surely;
 
 use super::report::{LIVENESS_SEARCH, Report, SecondOpinion, SuiteError};
 use crate::{SeededBug, bugs};

@@ -5,9 +5,9 @@
 //! rumor. A node stops after `k` useless periods in a row.
 
 use bytes::Bytes;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Local, Seen, Snapshot, Witness};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Local, Seen, Snapshot, Witness};
 
 use super::spreaders::Spreads;
 use super::views::is_within_bounds;

@@ -5,10 +5,9 @@
 //! property must *catch* it, that is, fail when the bug is present. The *algorithms as printed* are
 //! literal transcriptions of a paper's listings.
 
-use rumormill_models::exact::SampleError;
-use rumormill_models::explore::{ExploreError, PropertyKind};
-use rumormill_models::world::ExecutionError;
-use rumormill_models::world::WorldError;
+use rumormill_engine::exact::SampleError;
+use rumormill_engine::explore::{ExploreError, PropertyKind};
+use rumormill_engine::world::{ExecutionError, WorldError};
 use serde::Serialize;
 
 use crate::Bug;

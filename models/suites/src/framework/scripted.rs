@@ -9,9 +9,9 @@ use std::convert::identity;
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use rumormill_core::{Change, Context, Pending, Protocol, Route, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Snapshot;
+use rumormill_contract::{Change, Context, Pending, Protocol, Route, Wiring};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Snapshot;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

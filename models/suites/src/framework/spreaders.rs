@@ -2,10 +2,11 @@
 //! protocols' mutated copies in `crate::bugs` implement these traits too.
 
 use bytes::Bytes;
-use rumormill_core::protocols::{periodic_gossip, renyi_erdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::{Protocol, Ticks, seen::Memory};
-use rumormill_models::ModelPeer;
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::{periodic_gossip, renyi_erdos};
 
 use crate::bugs;
 

@@ -1,10 +1,10 @@
 //! Helpers for the suites of overlay protocols: building nodes with given views (lists of
 //! neighbours), and checking those views.
 
-use rumormill_core::{Neighborhood, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::simulate::Graph;
-use rumormill_models::world::{Application, Snapshot};
+use rumormill_contract::{Neighborhood, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::simulate::Graph;
+use rumormill_engine::world::{Application, Snapshot};
 use serde::Serialize;
 
 use super::recast;

@@ -3,11 +3,11 @@
 //! A node whose *view* (list of neighbours) is full replaces one neighbour with the newcomer. It
 //! sends the displaced neighbour to the newcomer, for the newcomer's own view.
 
-use rumormill_core::protocols::adoption::{Adoption, Message, Notice, Request, Settings};
-use rumormill_core::{Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::adoption::{Adoption, Message, Notice, Request, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::ages::{Age, Ages, Entry, Message, Request, Settings};
-use rumormill_core::{
+use rumormill_contract::{
     Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::ages::{Age, Ages, Entry, Message, Request, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

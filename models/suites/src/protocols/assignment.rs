@@ -5,11 +5,11 @@
 
 use std::convert::identity;
 
-use rumormill_core::protocols::streams::{Message, Request, Streams, Timer};
-use rumormill_core::{Context, Pending, Protocol, Route, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Scheduler, Setting};
+use rumormill_contract::{Context, Pending, Protocol, Route, Wiring};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Scheduler, Setting};
+use rumormill_protocols::protocols::streams::{Message, Request, Streams, Timer};
 use serde::{Deserialize, Serialize};
 
 use super::stability::{ORIGIN, Reader, SLOW, Workload, has_missed, have_all};

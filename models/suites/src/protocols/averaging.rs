@@ -8,11 +8,13 @@ mod ledger;
 
 use std::num::NonZeroU32;
 
-use rumormill_core::protocols::averaging::{Count, Held, Message, Notice, Settings, Time, Timer};
-use rumormill_core::{Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::averaging::{
+    Count, Held, Message, Notice, Settings, Time, Timer,
+};
 use serde::{Deserialize, Serialize};
 
 use self::ledger::{Machine, is_conserved, is_within, machines};

@@ -8,14 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::identity;
 
 use bytes::Bytes;
-use rumormill_core::unstable::collecting::{
+use rumormill_contract::{
+    Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring,
+};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::collecting::{
     Collecting, Handover, Message, Notice, Request, Settings,
 };
-use rumormill_core::unstable::fanout::{self, Zone};
-use rumormill_core::{Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::fanout::{self, Zone};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

@@ -5,11 +5,11 @@ mod synchronization;
 
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::currency::{Request, Status};
-use rumormill_core::{Neighborhood, Node};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Neighborhood, Node};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::currency::{Request, Status};
 
 use self::host::{
     FORMER, Habits, Host, Machine, Phase, SETTINGS, Seeded, Step, Subject, Writes, includes,

@@ -5,13 +5,13 @@ mod prompt;
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::cyclon::{
+use rumormill_contract::{Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Local, Scheduler, Setting};
+use rumormill_protocols::protocols::cyclon::{
     Cyclon, Entries, Entry, MAX_LENGTH, Message, Mode, Settings,
 };
-use rumormill_core::{Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Local, Scheduler, Setting};
 
 use crate::Suite;
 use crate::bugs;

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::departure::{Departure, Message, Request, Settings};
-use rumormill_core::{
+use rumormill_contract::{
     Change, Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::departure::{Departure, Message, Request, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

@@ -2,12 +2,12 @@
 //! *collection*, node 0 gathers statistics of all these numbers along a tree. Node i has the value
 //! 2^i, so the bits of a sum show which members it includes.
 
-use rumormill_core::protocols::gauges::{Gauges, Notice, Report, Request, Settings, Value};
-use rumormill_core::subject::Subject;
-use rumormill_core::{Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot, group};
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot, group};
+use rumormill_protocols::protocols::gauges::{Gauges, Notice, Report, Request, Settings, Value};
 
 use crate::Suite;
 use crate::bugs;

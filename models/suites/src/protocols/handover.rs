@@ -8,11 +8,11 @@
 
 mod host;
 
-use rumormill_core::unstable::handover::{Handover, Settings};
-use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::handover::{Handover, Settings};
 
 use self::host::Stage::{self, Active, Draining, Gone, Unknown};
 use self::host::{Host, Input};

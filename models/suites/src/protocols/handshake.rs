@@ -11,19 +11,19 @@ mod symbolic;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rumormill_core::driver::session::Parameters;
-use rumormill_core::driver::session::crypto::{Crypto as _, Message};
-use rumormill_core::driver::session::handshake::{Handshake, Limits, Protection};
-use rumormill_core::{Neighborhood, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use host::{Datagram, Real, Request, Seeded, decrypt};
+use rumormill_contract::{Neighborhood, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::driver::session::Parameters;
+use rumormill_protocols::driver::session::crypto::{Crypto as _, Message};
+use rumormill_protocols::driver::session::handshake::{Handshake, Limits, Protection};
+use symbolic::{Key, Symbolic, Token};
 
 use crate::Suite;
 use crate::framework::case::Case;
 use crate::framework::recast;
-use host::{Datagram, Real, Request, Seeded, decrypt};
-use symbolic::{Key, Symbolic, Token};
 
 const NEEDS_KEY: &str = "there is no session without the key";
 const VALIDATED: &str = "no frame is sent to an address that has not answered";

@@ -3,14 +3,14 @@
 //! One member, the *coordinator*, leads the others through the steps. They *install* the new key
 //! (accept it), *activate* it (send with it), and finally *retire* the old key.
 
-use rumormill_core::keys::KeyId;
-use rumormill_core::protocols::key_rotation::{
+use rumormill_contract::{Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
+use rumormill_protocols::keys::KeyId;
+use rumormill_protocols::protocols::key_rotation::{
     Change, KeyRotation, Notice, OperationId, Progress, Request, Storage, Task,
 };
-use rumormill_core::{Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

@@ -29,15 +29,6 @@ mod process;
 mod properties;
 mod virtual_seeds;
 
-use rumormill_core::unstable::lifecycle::{Role, Trust};
-use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
-
-use crate::Suite;
-use crate::bugs;
-use crate::framework::case::Case;
-use crate::framework::recast;
 use host::{Host, Machine, NEVER, Step};
 use list::Id;
 use process::{Process, established, member, survivor};
@@ -45,6 +36,15 @@ use properties::{
     CLOSED, COUNTED, CURRENT, DISPLACED, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, REFRESHED,
     RELEASED, ROOTED, SEPARATE, SUCCEEDED, TRUSTED, TWINS, properties,
 };
+use rumormill_contract::{Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Fault, Scheduler, Setting, later_life};
+use rumormill_protocols::protocols::lifecycle::{Role, Trust};
+
+use crate::Suite;
+use crate::bugs;
+use crate::framework::case::Case;
+use crate::framework::recast;
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::lifecycle::Lifecycle<Id>;

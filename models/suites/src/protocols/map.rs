@@ -11,22 +11,21 @@
 mod host;
 mod properties;
 
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::map::unstable::Mark;
-use rumormill_core::protocols::map::{Request, Settings, Spread, Write};
-use rumormill_core::unstable::fanout::{Route, Zone};
-use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::erased::ErasedModel;
-use rumormill_models::world::{Fault, Scheduler, Setting, World, WorldError};
-
-use crate::Suite;
-use crate::bugs;
-use crate::framework::case::{Case, IntoModel};
 use host::{Host, Machine};
 use properties::{
     At, COMPARED, COMPLETE, CONVERGED, GONE, KEPT, ORDERED, PURGED, SHARED, properties,
 };
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::erased::ErasedModel;
+use rumormill_engine::world::{Fault, Scheduler, Setting, World, WorldError};
+use rumormill_protocols::protocols::fanout::{Route, Zone};
+use rumormill_protocols::protocols::map::{Mark, Request, Settings, Spread, Write};
+
+use crate::Suite;
+use crate::bugs;
+use crate::framework::case::{Case, IntoModel};
 
 /// A copy of the protocol with deliberate (*seeded*) bugs, which the properties must detect.
 type Seeded = bugs::map::Map<ModelPeer>;

@@ -6,15 +6,15 @@
 //!
 //! Most suites begin with complete member lists, since joining would multiply the states.
 
-use rumormill_core::protocols::membership::{
+use rumormill_contract::{Bias, Effect, Effects, Event, Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::seeded;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting};
+use rumormill_protocols::protocols::membership::{
     Cause, Kind, MIN_MESSAGE, Membership, Message, Notice, Profile, Record, Request, Settings,
     State, Timer, Versioned,
 };
-use rumormill_core::{Bias, Effect, Effects, Event, Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::exact::seeded;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

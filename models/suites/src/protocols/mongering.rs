@@ -7,12 +7,12 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::periodic_gossip::{
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Fault, Scheduler, Witness};
+use rumormill_protocols::protocols::periodic_gossip::{
     Interest, Mode, Mongering, PeriodicGossip as Machine, Removal, Response, Settings,
 };
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Fault, Scheduler, Witness};
 
 use super::periodic_gossip::{payload, setting};
 use crate::Suite;

@@ -3,12 +3,12 @@
 //! Each node sends its *table*, the list of protocols that it hosts, to the other members. Its
 //! negotiation is *settled* once they have all acknowledged the current table.
 
-use rumormill_core::subject::Subject;
-use rumormill_core::unstable::negotiation::{Negotiation, ProtocolId, Request};
-use rumormill_core::{Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, group};
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot, group};
+use rumormill_protocols::protocols::negotiation::{Negotiation, ProtocolId, Request};
 
 use crate::framework::case::Case;
 use crate::framework::recast;

@@ -5,15 +5,15 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::neighbor_management::{
+use rumormill_contract::{Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Local, Scheduler, Setting, later_life};
+use rumormill_protocols::protocols::neighbor_management::{
     Message, NeighborManagement, Request, Settings,
 };
-use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::stacks::neighbors::Neighbors;
-use rumormill_core::{Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Local, Scheduler, Setting, later_life};
+use rumormill_protocols::protocols::random_walk::{self, RandomWalk};
+use rumormill_protocols::stacks::neighbors::Neighbors;
 
 use crate::Suite;
 use crate::bugs;
@@ -218,7 +218,7 @@ fn failed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let nodes = with_views(&[&[1, 9], &[2, 9], &[0, 9]], 2, &walking(2));
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.unordered = true;
-    let restored = |at: &rumormill_models::world::Snapshot<'_, X, ()>| {
+    let restored = |at: &rumormill_engine::world::Snapshot<'_, X, ()>| {
         at.locals().all(|local| {
             let view = &local.node.neighborhood;
             view.room() == 0 && !view.contains(&ModelPeer(9))

@@ -9,19 +9,19 @@
 mod host;
 mod properties;
 
-use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
-
-use crate::Suite;
-use crate::framework::case::Case;
-use crate::framework::recast;
 use host::Kind::{Frame, Message, Urgent};
 use host::Request::{self, Abandon, ProbeMtu, Send, Shrink};
 use host::Settings;
 use host::real::Host as Real;
 use host::seeded::Host as Seeded;
 use properties::{COMPLETE, COUNTED, GOES_ON, IN_ORDER, PROBED, WHOLE, properties};
+use rumormill_contract::{Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Fault, Scheduler, Setting, later_life};
+
+use crate::Suite;
+use crate::framework::case::Case;
+use crate::framework::recast;
 
 const SENDER: ModelPeer = ModelPeer(0);
 const RECEIVER: ModelPeer = ModelPeer(1);

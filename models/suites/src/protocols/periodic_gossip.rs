@@ -4,11 +4,11 @@
 use std::num::NonZeroU16;
 
 use bytes::Bytes;
-use rumormill_core::Bias;
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip as Machine, Settings};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
+use rumormill_contract::Bias;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Fault, Faults, Scheduler, Setting, Witness, group};
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip as Machine, Settings};
 
 use crate::Suite;
 use crate::bugs;

@@ -7,16 +7,16 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rumormill_core::unstable::pruning::{
-    List, Message, Notice, Period, Pruning, Request, Settings,
-};
-use rumormill_core::{
+use rumormill_contract::{
     Change, Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::Property;
-use rumormill_models::explore::PropertyKind::{self, AlmostSurely, Always};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Property;
+use rumormill_engine::explore::PropertyKind::{self, AlmostSurely, Always};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::pruning::{
+    List, Message, Notice, Period, Pruning, Request, Settings,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

@@ -3,14 +3,14 @@
 //! A member sends a short answer at once. It keeps a long answer until the querying node (the
 //! *asker*) fetches it. The asker's *budget* limits how much it fetches at a time.
 
-use rumormill_core::protocols::queries::{
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{Change, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, group};
+use rumormill_protocols::protocols::queries::{
     Answer, Message, Notice, Queries, QueryId, Request, Settings,
 };
-use rumormill_core::subject::Subject;
-use rumormill_core::{Change, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, group};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

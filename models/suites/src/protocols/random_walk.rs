@@ -4,14 +4,13 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::random_walk::{
+use rumormill_contract::{Bias, Effect, Protocol, Ticks, as_set};
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting};
+use rumormill_engine::{ModelPeer, sorted};
+use rumormill_protocols::protocols::random_walk::{
     Distance, Hop, Message, Mode, Notice, RandomWalk, Request, Settings, Walk,
 };
-use rumormill_core::{Bias, Effect, Protocol, Ticks, as_set};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::sorted;
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

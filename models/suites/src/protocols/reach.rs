@@ -9,14 +9,14 @@
 mod post;
 
 use bytes::Bytes;
-use rumormill_core::protocols::reach::{self, Confirmer, Message, RecipientSet, Settings};
-use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
-use rumormill_core::{Bias, Effect, Peer, Protocol, Ticks, as_set};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{
+use rumormill_contract::reach::{Goal, Millionths, Outcome, Reach};
+use rumormill_contract::{Bias, Effect, Peer, Protocol, Ticks, as_set};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{
     Application, Fault, Local, Scheduler, Setting, Snapshot, later_life,
 };
+use rumormill_protocols::protocols::reach::{self, Confirmer, Message, RecipientSet, Settings};
 use serde::{Deserialize, Serialize};
 
 use self::plain::Machine;
@@ -47,8 +47,8 @@ pub(crate) enum Notice<P: Peer> {
 macro_rules! over_post {
     ($($name:ident = $($path:ident)::+;)+) => {$(
         mod $name {
-            use rumormill_core::protocols::reach as confirmation;
-            use rumormill_core::{Peer, Route, stack};
+            use rumormill_protocols::protocols::reach as confirmation;
+            use rumormill_contract::{Peer, Route, stack};
 
             use super::post::{self, Post};
             use super::Notice;
@@ -85,7 +85,7 @@ macro_rules! over_post {
 }
 
 over_post! {
-    plain = rumormill_core::protocols::reach;
+    plain = rumormill_protocols::protocols::reach;
     seeded = crate::bugs::reach;
 }
 

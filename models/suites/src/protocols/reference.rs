@@ -3,10 +3,10 @@
 //! node, until all are informed.
 
 use bytes::Bytes;
-use rumormill_core::protocols::periodic_gossip::PeriodicGossip as Machine;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Fault, Scheduler, Setting, Witness, group};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Fault, Scheduler, Setting, Witness, group};
+use rumormill_protocols::protocols::periodic_gossip::PeriodicGossip as Machine;
 
 use crate::Suite;
 use crate::bugs;

@@ -2,11 +2,11 @@
 //! overlays merge. The model starts with two disconnected overlays whose views (neighbour lists)
 //! are full.
 
-use rumormill_core::protocols::rendezvous::Rendezvous;
-use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Neighborhood, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::rendezvous::Rendezvous;
 
 use crate::Suite;
 use crate::bugs;

@@ -3,12 +3,12 @@
 //! units of 1/64.
 
 use bytes::Bytes;
-use rumormill_core::Bias;
-use rumormill_core::protocols::renyi_erdos::{RenyiErdos as Machine, Settings};
-use rumormill_core::seen::Memory;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
+use rumormill_contract::Bias;
+use rumormill_contract::util::seen::Memory;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Fault, Faults, Scheduler, Setting, Witness, group};
+use rumormill_protocols::protocols::renyi_erdos::{RenyiErdos as Machine, Settings};
 
 use crate::Suite;
 use crate::bugs;

@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use rumormill_core::unstable::replacement::{
-    Arrival, Forget, Message, Replacement, Request, Settings,
-};
-use rumormill_core::{
+use rumormill_contract::{
     Change, Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::replacement::{
+    Arrival, Forget, Message, Replacement, Request, Settings,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

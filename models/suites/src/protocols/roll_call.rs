@@ -8,12 +8,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::protocols::membership::{Kind, State};
-use rumormill_core::unstable::roll_call::{Request, RollCall, Settings, Timer, Verdict};
-use rumormill_core::{Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Context, Effect, Neighborhood, Node, Pending, Protocol, Route, Wiring};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::membership::{Kind, State};
+use rumormill_protocols::protocols::roll_call::{Request, RollCall, Settings, Timer, Verdict};
 use serde::{Deserialize, Serialize};
 
 use super::membership::tiny;

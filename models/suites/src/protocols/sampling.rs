@@ -3,12 +3,14 @@
 
 use std::num::NonZeroU16;
 
-use rumormill_core::protocols::random_walk::{self, RandomWalk};
-use rumormill_core::protocols::sample_and_collide::{Notice, Request, SampleAndCollide, Settings};
-use rumormill_core::{Bias, Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Bias, Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::random_walk::{self, RandomWalk};
+use rumormill_protocols::protocols::sample_and_collide::{
+    Notice, Request, SampleAndCollide, Settings,
+};
 use serde::{Deserialize, Serialize};
 
 use self::walking::Machine;
@@ -31,8 +33,8 @@ const OVER: &str = "after an estimate no timer and no message remains";
 macro_rules! over_walks {
     ($($name:ident = $($path:ident)::+;)+) => {$(
         mod $name {
-            use rumormill_core::protocols::random_walk::{self, Distance, Mode, RandomWalk};
-            use rumormill_core::{Peer, Route, stack};
+            use rumormill_protocols::protocols::random_walk::{self, Distance, Mode, RandomWalk};
+            use rumormill_contract::{Peer, Route, stack};
 
             use $($path)::+ as samples;
 
@@ -74,7 +76,7 @@ macro_rules! over_walks {
 }
 
 over_walks! {
-    walking = rumormill_core::protocols::sample_and_collide;
+    walking = rumormill_protocols::protocols::sample_and_collide;
     seeded = crate::bugs::sample_and_collide;
 }
 

@@ -4,13 +4,14 @@
 //! *hit*. The *horizon* is the greatest distance, in hops, that the query may travel.
 
 use bytes::Bytes;
-use rumormill_core::protocols::search::{Message, Mode, Notice, Request, Search, Settings, Way};
-use rumormill_core::rumor::Id;
-use rumormill_core::{Effect, Protocol, Ticks, as_set};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::sorted;
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
+use rumormill_contract::rumor::Id;
+use rumormill_contract::{Effect, Protocol, Ticks, as_set};
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
+use rumormill_engine::{ModelPeer, sorted};
+use rumormill_protocols::protocols::search::{
+    Message, Mode, Notice, Request, Search, Settings, Way,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

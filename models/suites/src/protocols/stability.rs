@@ -6,11 +6,11 @@
 //! lost. Replies arrive within a period, and the number of periods is unbounded.
 
 use bytes::Bytes;
-use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
-use rumormill_core::{Effect, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Effect, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::streams::{Notice, Request, Streams, Timer};
 use serde::{Deserialize, Serialize};
 
 use super::streams::tiny;

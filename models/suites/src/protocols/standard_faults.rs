@@ -9,17 +9,17 @@
 //! receiver begins its second gossip interval. In `standard-faults-2`, it also ends when the
 //! receiver begins its second probe interval. The sender's time is unlimited.
 
-use rumormill_core::protocols::membership::{self, Membership};
-use rumormill_core::protocols::reach::{self, RecipientSet};
-use rumormill_core::protocols::streams;
-use rumormill_core::reach::{Goal, Millionths, Outcome};
-use rumormill_core::stacks::delivery;
-use rumormill_core::stacks::provider::{self, Provider};
-use rumormill_core::stacks::standard::{Notice, Request, Standard, Timer};
-use rumormill_core::{Effect, Node, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::reach::{Goal, Millionths, Outcome};
+use rumormill_contract::{Effect, Node, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::membership::{self, Membership};
+use rumormill_protocols::protocols::reach::{self, RecipientSet};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery;
+use rumormill_protocols::stacks::provider::{self, Provider};
+use rumormill_protocols::stacks::standard::{Notice, Request, Standard, Timer};
 use serde::{Deserialize, Serialize};
 
 use super::membership::{converged, tiny};

@@ -5,13 +5,13 @@
 //! down a tree, in which each *child* subscribes to the stream at its *parent*.
 
 use bytes::Bytes;
-use rumormill_core::protocols::streams::{
+use rumormill_contract::{Effect, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
+use rumormill_protocols::protocols::streams::{
     Content, Head, LENGTH, Message, Notice, PART_OVERHEAD, Part, Request, Settings, Streams,
 };
-use rumormill_core::{Effect, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
 use serde::{Deserialize, Serialize};
 
 use crate::Suite;

@@ -16,21 +16,21 @@ mod user;
 
 use std::collections::VecDeque;
 
-use rumormill_core::protocols::topics::{Overflow, Settings};
-use rumormill_core::{Effect, Effects, Event, Protocol, Script, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Fault, Scheduler, Setting, group};
+use properties::{
+    ACCOUNTED, ESTABLISHED, FLUSHED, FORGOTTEN, GOES_ON, IN_ORDER, ISOLATED, LEFT_BEHIND, NOTICED,
+    PATIENT, PAUSED, PRIVATE, REPORTED, TRUTHFUL, properties,
+};
+use rumormill_contract::{Effect, Effects, Event, Protocol, Script, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Fault, Scheduler, Setting, group};
+use rumormill_protocols::protocols::topics::{Overflow, Settings};
+use user::Step::{Flap, Flush, Publish, Read, Resubscribe, Subscribe};
+use user::{Machine, Report, Step, User};
 
 use crate::Suite;
 use crate::bugs;
 use crate::framework::case::Case;
 use crate::framework::scripted::Scripted;
-use properties::{
-    ACCOUNTED, ESTABLISHED, FLUSHED, FORGOTTEN, GOES_ON, IN_ORDER, ISOLATED, LEFT_BEHIND, NOTICED,
-    PATIENT, PAUSED, PRIVATE, REPORTED, TRUTHFUL, properties,
-};
-use user::Step::{Flap, Flush, Publish, Read, Resubscribe, Subscribe};
-use user::{Machine, Report, Step, User};
 
 /// The copy of the protocol with seeded bugs.
 type Seeded = bugs::topics::Topics<ModelPeer>;

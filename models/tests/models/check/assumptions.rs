@@ -2,10 +2,11 @@
 
 use std::error::Error;
 
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Peer, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
 use rumormill_models::check::{CheckError, Delays, Topology};
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
 use super::counters::reassembly;
@@ -56,7 +57,7 @@ enum Message {
     Number(u8),
 }
 
-rumormill_core::wire_by_serde!(Message);
+rumormill_contract::wire_by_serde!(Message);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 enum Timer {
@@ -379,9 +380,7 @@ fn a_tool_refuses_what_it_cannot_honour() {
         (random().ordered_links(true).explore().err(), ["`ordered_links`", "any order"]),
         (clocks.simulate("goal", [2], 0..1).err(), ["Delays::Short", "the latency"]),
         (check().delays(Delays::Short).stateright_model().err(), ["Delays::Short", "starve"]),
-        #[cfg(feature = "stress")]
         (check().delays(Delays::Short).stress(0..1).err(), ["Delays::Short", "messages late"]),
-        #[cfg(feature = "stress")]
         (check().ordered_links(true).stress(0..1).err(), ["`ordered_links`", "do not promise"]),
     ] {
         has_parts(error.map(|it| it.to_string()).unwrap_or_default(), &parts);

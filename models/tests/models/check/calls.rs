@@ -1,6 +1,8 @@
 //! Calls, their histories, and lost commits.
 
-use rumormill_core::{CallId, Callable, Context, Durable, Never, Peer, Protocol, wire_by_serde};
+use rumormill_contract::{
+    CallId, Callable, Context, Durable, Never, Peer, Protocol, wire_by_serde,
+};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
 use rumormill_models::linearizability::SequentialSpec;
@@ -130,10 +132,9 @@ fn the_cross_check_notices_another_verdict() {
     assert_eq!(check.cross_check(true).explore(), Err(CheckError::Disagreement));
 }
 
-#[cfg(feature = "stress")]
 #[test]
 fn complete_nodes_give_the_same_verdicts() -> Result<(), CheckError> {
-    let stress = |check: ClusterCheck<rumormill_core::SocketPeer, Sum>, seeds| {
+    let stress = |check: ClusterCheck<rumormill_contract::SocketPeer, Sum>, seeds| {
         check.observe_for(std::time::Duration::ZERO).stress(0..seeds)
     };
     let check = linearizable(&[(0, 1); 8]);

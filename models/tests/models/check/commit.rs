@@ -1,9 +1,10 @@
 //! Liveness beyond a small network: a two-phase commit among four nodes needs three messages in flight.
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};

@@ -1,10 +1,11 @@
 //! Liveness: ways to spread a value, which converge or do not.
 
-use rumormill_core::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_contract::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
+use rumormill_engine::world::{Scheduler, Setting, World, group};
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
-use rumormill_models::world::{Scheduler, Setting, World, group};
-use rumormill_models::{ClusterCheck, ClusterProperty, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterProperty};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};
@@ -141,7 +142,6 @@ fn agreement_that_only_recurs_is_no_convergence() -> Result<(), Box<dyn std::err
     Ok(())
 }
 
-#[cfg(feature = "stress")]
 #[test]
 fn complete_nodes_are_observed_after_they_agree() -> Result<(), CheckError> {
     let seconds = std::time::Duration::from_secs;

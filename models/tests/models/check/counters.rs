@@ -1,9 +1,10 @@
 //! Convergence of protocols whose counters grow.
 
-use rumormill_core::{Change, Context, Never, Protocol, Ticks};
+use rumormill_contract::{Change, Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};

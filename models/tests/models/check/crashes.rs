@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use rumormill_core::{Bias, Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Bias, Context, Never, Peer, Protocol, Ticks};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::{CheckError, Topology};
 use serde::{Deserialize, Serialize};

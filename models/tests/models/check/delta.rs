@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_core::{Context, Durable, Never, Protocol, Ticks};
+use rumormill_contract::{Context, Durable, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};

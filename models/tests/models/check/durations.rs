@@ -2,10 +2,11 @@
 
 use std::error::Error;
 
-use rumormill_core::{Bias, Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Bias, Context, Never, Peer, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 use super::has_parts;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::{Context, Durable, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_contract::{Context, Durable, Never, Peer, Protocol, Ticks, wire_by_serde};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
 use serde::{Deserialize, Serialize};
@@ -130,7 +130,6 @@ fn a_quorum_of_addresses_counts_a_moved_node_twice() -> Result<(), CheckError> {
     check(2).new_addresses(false).explore().map(drop)
 }
 
-#[cfg(feature = "stress")]
 #[test]
 fn complete_nodes_give_the_same_verdicts() -> Result<(), CheckError> {
     let check = |size| election(size).observe_for(std::time::Duration::from_secs(2));

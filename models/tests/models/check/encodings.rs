@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::{Context, Never, Protocol, SocketPeer, wire_by_serde};
+use rumormill_contract::{Context, Never, Protocol, SocketPeer, wire_by_serde};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
 use serde::{Deserialize, Serialize};

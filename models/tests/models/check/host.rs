@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_contract::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Limits, PropertyKind};
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::{Limits, PropertyKind};
-use rumormill_models::{ClusterCheck, ClusterProperty, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterProperty};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};
@@ -186,11 +187,10 @@ fn a_check_that_shows_nothing_is_an_error() {
     }
 }
 
-#[cfg(feature = "stress")]
 mod complete_nodes {
     use std::time::Duration;
 
-    use rumormill_core::SocketPeer;
+    use rumormill_contract::SocketPeer;
 
     use super::*;
 

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
 use rumormill_models::check::{CheckError, Delays};
-use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
 use super::refuted;

@@ -5,11 +5,12 @@ use std::error::Error;
 use std::num::NonZeroU16;
 
 use roxmltree::Document;
-use rumormill_core::protocols::cyclon::{Cyclon, Mode, Settings};
-use rumormill_core::{Bias, Change, Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Bias, Change, Context, Never, Peer, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
 use rumormill_models::check::{CheckError, Topology};
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterState};
+use rumormill_protocols::protocols::cyclon::{Cyclon, Mode, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};
@@ -265,7 +266,6 @@ fn a_set_of_peers_does_not_count_as_growing() {
 }
 
 #[test]
-#[cfg(feature = "stress")]
 fn stress_refuses_a_topology() {
     let check = cyclon().sometimes("any", |_| true);
     assert!(matches!(check.stress(0..1), Err(CheckError::Unsupported { setting: "topology", .. })));

@@ -7,9 +7,10 @@ use std::thread;
 use std::time::Duration;
 
 use roxmltree::{Document, Node};
-use rumormill_core::{Context, Never, Protocol};
+use rumormill_contract::{Context, Never, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 use super::has_parts;

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::{CallId, Callable, Context, Durable, Never, Protocol};
+use rumormill_contract::{CallId, Callable, Context, Durable, Never, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_models::ClusterCheck;
 use rumormill_models::linearizability::SequentialSpec;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 const MAJORITY: usize = 2;

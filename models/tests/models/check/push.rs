@@ -1,6 +1,6 @@
 //! Push gossip: in each period, an informed node informs a random neighbour. A benchmark uses it, too.
 
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Peer, Protocol, Ticks};
 use rumormill_models::ClusterCheck;
 use serde::{Deserialize, Serialize};
 

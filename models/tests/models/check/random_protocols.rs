@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-use rumormill_core::{Change, Context, Durable, Never, Protocol, Randomness, Ticks};
+use rumormill_contract::{Change, Context, Durable, Never, Protocol, Randomness, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::seeded;
+use rumormill_engine::explore::Limits;
 use rumormill_models::check::{CheckError, Summary};
-use rumormill_models::exact::seeded;
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
 /// A protocol whose reaction to each input in each state is drawn from its seed.

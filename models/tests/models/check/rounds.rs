@@ -2,10 +2,10 @@
 
 use std::error::Error;
 
-use rumormill_core::{Bias, CallId, Callable, Context, Never, Peer, Protocol, Ticks};
+use rumormill_contract::{Bias, CallId, Callable, Context, Never, Peer, Protocol, Ticks};
+use rumormill_engine::explore::Limits;
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::Limits;
 use serde::{Deserialize, Serialize};
 
 use super::has_parts;

@@ -1,9 +1,10 @@
 //! What a liveness verdict assumes about the scheduler: postponed timers, and random scheduling.
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::Limits;
-use rumormill_models::{ClusterCheck, ClusterState, ModelPeer};
+use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};

@@ -1,6 +1,6 @@
 //! The property that a protocol falls silent.
 
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_contract::{Context, Never, Peer, Protocol, Ticks, wire_by_serde};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
 use serde::{Deserialize, Serialize};
@@ -123,11 +123,7 @@ fn the_other_tools_do_not_claim_silence() -> Result<(), CheckError> {
     fn with_invariant<P: Peer>() -> ClusterCheck<P, Relay<P>> {
         check(Habit::RelaysOnce).always("any", |_| true)
     }
-    let summaries = [
-        with_invariant().sample(0..5)?,
-        #[cfg(feature = "stress")]
-        with_invariant().stress(0..1)?,
-    ];
+    let summaries = [with_invariant().sample(0..5)?, with_invariant().stress(0..1)?];
     for summary in summaries {
         assert!(!has_parts(summary.to_string(), &["not checked: it ends"]).contains("silent"));
     }

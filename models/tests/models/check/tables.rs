@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::{Arc, Mutex};
 
-use rumormill_core::{Bias, Context, Never, Peer, Protocol, Randomness, Ticks};
+use rumormill_contract::{Bias, Context, Never, Peer, Protocol, Randomness, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::seeded;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::{CheckError, Delays, Topology};
-use rumormill_models::exact::seeded;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 
 use super::assert_frequency;

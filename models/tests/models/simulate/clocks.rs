@@ -1,7 +1,7 @@
 //! Compares gossip with unsynchronised periods with reference values.
 
-use rumormill_core::protocols::periodic_gossip::Mode;
-use rumormill_models::simulate::{Clock, Informed, Simulation};
+use rumormill_engine::simulate::{Clock, Informed, Simulation};
+use rumormill_protocols::protocols::periodic_gossip::Mode;
 
 use crate::simulate::support::{SPAN, delivers, gossip, mean_and_error, publish};
 

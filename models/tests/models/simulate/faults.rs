@@ -1,11 +1,11 @@
 //! Losses, crashes and churn: their victims, their frequency, and their counters.
 
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip};
-use rumormill_core::{Bias, Neighborhood, Node};
-use rumormill_models::simulate::{
+use rumormill_contract::{Bias, Neighborhood, Node};
+use rumormill_engine::simulate::{
     Churn, Clock, Crash, Fault, Faults, Informed, Latency, Loss, Moment, Observer, Partition,
     Refused, Setting, Sides, Simulation, Victims,
 };
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip};
 
 use crate::simulate::support::{
     SPAN, bias, broadcast, delivers, gossip, gossip_settings, mean_and_error, publish, tell_all,

@@ -2,7 +2,7 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use rumormill_models::simulate::Graph;
+use rumormill_engine::simulate::Graph;
 
 /// Lists of targets for up to 9 processes, with loops and duplicates.
 fn lists() -> impl Strategy<Value = Vec<Vec<u32>>> {

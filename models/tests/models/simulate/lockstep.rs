@@ -1,14 +1,13 @@
 //! Tests that lockstep simulation matches the explorer step by step, and agrees with exact values.
 
-use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::RenyiErdos;
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::{FromRng, Neighborhood, Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::simulate::{Clock, Informed, Setting, Simulation};
-use rumormill_models::world;
-use rumormill_models::world::{Action, Kind, Scheduler, World, group};
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::{FromRng, Neighborhood, Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::simulate::{Clock, Informed, Setting, Simulation};
+use rumormill_engine::world::{self, Action, Kind, Scheduler, World, group};
+use rumormill_protocols::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::RenyiErdos;
 
 use crate::simulate::support::{
     SPAN, broadcast_settings, delivers, gossip, gossip_settings, mean_and_error, publish, tell_all,

@@ -1,10 +1,10 @@
 //! Tests the simulator's observers against independently known values.
 
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip, Request, Settings};
-use rumormill_core::{Neighborhood, Node};
-use rumormill_models::simulate::{
+use rumormill_contract::{Neighborhood, Node};
+use rumormill_engine::simulate::{
     Clock, Crash, Duplicates, Informed, Load, Overlay, Setting, Simulation, Victims,
 };
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip, Request, Settings};
 
 use crate::simulate::support::{
     SPAN, broadcast, delivers, gossip, gossip_settings, publish, tell_all,
@@ -22,7 +22,7 @@ fn the_load_is_what_was_sent_and_received_and_all_but_the_first_are_duplicates()
     }
     let tally = simulation.tally().clone();
     let (sent, received) = (load.sent(100), load.received(100));
-    let sum = |counts: &rumormill_models::simulate::Distribution| {
+    let sum = |counts: &rumormill_engine::simulate::Distribution| {
         counts.counts().map(|(number, times)| u64::from(number) * times).sum::<u64>()
     };
     assert_eq!((sum(&sent), sum(&received)), (tally.sent, tally.messages));

@@ -1,10 +1,10 @@
 //! Partitions separate, and heal.
 
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip};
-use rumormill_core::{Neighborhood, Node};
-use rumormill_models::simulate::{
+use rumormill_contract::{Neighborhood, Node};
+use rumormill_engine::simulate::{
     Clock, Crash, Fate, Fault, Informed, Moment, Observer, Partition, Sides, Simulation, Victims,
 };
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip};
 
 use crate::simulate::support::{SPAN, delivers, gossip, gossip_settings, publish};
 
@@ -41,7 +41,7 @@ impl Observer<PeriodicGossip<u32>> for Sends {
         at: &Moment<'_, PeriodicGossip<u32>>,
         from: u32,
         to: u32,
-        _: &rumormill_core::protocols::periodic_gossip::Message<u32>,
+        _: &rumormill_protocols::protocols::periodic_gossip::Message<u32>,
         fate: Fate,
     ) {
         self.0.push((at.time, from, to, fate));

@@ -1,11 +1,11 @@
 //! The same seed gives the same bits, and another seed gives others.
 
-use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip};
-use rumormill_core::{Neighborhood, Node};
-use rumormill_models::simulate::{
+use rumormill_contract::{Neighborhood, Node};
+use rumormill_engine::simulate::{
     Bursts, Churn, Clock, Crash, Faults, Latency, Loss, Network, Partition, Sides, Simulation,
     Tally, Victims,
 };
+use rumormill_protocols::protocols::periodic_gossip::{Mode, PeriodicGossip};
 
 use crate::simulate::support::{SPAN, bias, gossip, gossip_settings, publish};
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-use rumormill_models::experiments::{Shard, Values, find};
+use rumormill_engine::experiments::{Shard, Values};
+use rumormill_experiments::find;
 
 /// An experiment, some of its parameters, a figure, and its values in the first three runs.
 type Known = (&'static str, &'static [(&'static str, f64)], &'static str, [f64; 3]);

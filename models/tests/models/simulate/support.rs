@@ -1,9 +1,9 @@
-use rumormill_core::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
-use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
-use rumormill_core::rumor::Notice;
-use rumormill_core::seen::Memory;
-use rumormill_core::{Bias, Neighborhood, Node, Ticks};
-use rumormill_models::simulate::{Clock, PER_TICK, Setting};
+use rumormill_contract::rumor::Notice;
+use rumormill_contract::util::seen::Memory;
+use rumormill_contract::{Bias, Neighborhood, Node, Ticks};
+use rumormill_engine::simulate::{Clock, PER_TICK, Setting};
+use rumormill_protocols::protocols::periodic_gossip::{self, Interest, Mode, PeriodicGossip};
+use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
 
 const MEMORY: Memory = Memory { origins: 8, forget_after: None };
 

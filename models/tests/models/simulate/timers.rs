@@ -1,7 +1,7 @@
 //! Timers: each key has one deadline, and replaced or disarmed timers do not fire.
 
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
-use rumormill_models::simulate::{Clock, Moment, Observer, PER_TICK, Setting, Simulation};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
+use rumormill_engine::simulate::{Clock, Moment, Observer, PER_TICK, Setting, Simulation};
 use serde::{Deserialize, Serialize};
 
 /// Arms and disarms timers on request, and gives a notice for each one that fires.

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use choice::{Choice, choice};
-use rumormill_core::{Context, Durable, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
-use rumormill_models::stateright::{ActorState, ActorStorage, ActorTimer, NodeActor};
-use rumormill_models::world::group;
+use rumormill_contract::{Context, Durable, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::stateright::{ActorState, ActorStorage, ActorTimer, NodeActor};
+use rumormill_engine::world::group;
 use serde::{Deserialize, Serialize};
 use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Network, Out};
 use stateright::{Checker, Expectation, Model};

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::{Context, Never, Protocol, Ticks};
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind::{self, AlmostSurely, Always, Sometimes, Surely};
+use rumormill_engine::explore::{Limits, MAX_PROPERTIES, Property, explore};
+use rumormill_engine::space::PropertyInfo;
+use rumormill_engine::stateright::{ErasedModel, Search, SurelyModel};
+use rumormill_engine::world::{Fault, Scheduler, Setting, World, group};
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
-use rumormill_models::explore::PropertyKind::{AlmostSurely, Always, Sometimes, Surely};
-use rumormill_models::explore::{Limits, MAX_PROPERTIES, Property, PropertyKind, explore};
-use rumormill_models::space::PropertyInfo;
-use rumormill_models::stateright::{ErasedModel, Search, SurelyModel};
-use rumormill_models::world::{Fault, Scheduler, Setting, World, group};
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model};
 

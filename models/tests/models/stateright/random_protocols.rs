@@ -6,12 +6,13 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-use rumormill_core::{Context, Event, Neighborhood, Never, Node, Protocol, Randomness, Ticks};
+use rumormill_contract::{Context, Event, Neighborhood, Never, Node, Protocol, Randomness, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::exact::seeded;
+use rumormill_engine::explore::ExploreError;
+use rumormill_engine::stateright::NodeActor;
+use rumormill_models::ClusterCheck;
 use rumormill_models::check::{CheckError, Topology};
-use rumormill_models::exact::seeded;
-use rumormill_models::explore::ExploreError;
-use rumormill_models::stateright::NodeActor;
-use rumormill_models::{ClusterCheck, ModelPeer};
 use serde::{Deserialize, Serialize};
 use stateright::actor::{ActorModel, LossyNetwork, Network};
 use stateright::{Checker, Expectation, Model};

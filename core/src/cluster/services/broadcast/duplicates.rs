@@ -4,8 +4,8 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::SocketPeer;
-use crate::util::budget::{self, MemoryBudget};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget::{self, MemoryBudget};
 
 /// The filter always remembers this many of the most recently added origins, even if they have
 /// left. A node that was paused may still offer old messages from such an origin. The number is
@@ -48,8 +48,9 @@ impl Duplicates {
 
 #[cfg(test)]
 mod tests {
+    use rumormill_contract::Epoch;
+
     use super::*;
-    use crate::Epoch;
 
     fn origin(number: u64) -> SocketPeer {
         SocketPeer::new(([192, 0, 2, 1], 1).into(), Epoch(number))

@@ -1,9 +1,10 @@
 //! The errors of `Endpoint::broadcast` and `Endpoint::send`.
 
+use rumormill_contract::reach::OutOfRange;
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_protocols::protocols::reach::Refusal;
+
 use crate::cluster::Uncertainty;
-use crate::protocols::reach::Refusal;
-use crate::reach::OutOfRange;
-use crate::rumor::PayloadTooLong;
 
 /// Why a message was not sent. No member gets it.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]

@@ -10,14 +10,15 @@
 use alloc::boxed::Box;
 
 use arrayvec::ArrayVec;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams::{self, Head, MAX_HEADS};
+use rumormill_protocols::stacks::delivery;
 
 use super::Broadcast;
-use crate::SocketPeer;
 use crate::cluster::Message;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::services::collecting::hash;
 use crate::cluster::view::NodeView;
-use crate::protocols::streams::{self, Head, MAX_HEADS};
-use crate::stacks::delivery;
 use crate::transport::frame::{Extension, Frame};
 
 impl Broadcast {

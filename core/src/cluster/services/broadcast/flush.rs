@@ -6,11 +6,13 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams::Stream;
+
 use crate::cluster::Member;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
-use crate::protocols::streams::Stream;
 
 /// The messages that a leaving node could not confirm: either some live member has not acknowledged
 /// them, or no other node is known to have a copy.

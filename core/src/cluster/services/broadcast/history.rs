@@ -4,7 +4,7 @@
 //! and a digest (`Heads`) says how far each stream has advanced.
 //!
 //! An origin's *history* is the messages that it sent before this node joined. The [history
-//! protocol](crate::protocols::lifecycle::history) finds the segment at which each history ends,
+//! protocol](rumormill_protocols::protocols::lifecycle::history) finds the segment at which each history ends,
 //! and this module translates that into a message number. The node still fetches, stores and
 //! forwards earlier messages, but neither delivers nor acknowledges them.
 
@@ -13,16 +13,17 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use core::time::Duration;
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::lifecycle::history::{self, Request};
+use rumormill_protocols::protocols::reach;
+use rumormill_protocols::protocols::streams::{self, Content, Head, Part};
+use rumormill_protocols::stacks::delivery;
+
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
-use crate::protocols::lifecycle::history::{self, Request};
-use crate::protocols::reach;
-use crate::protocols::streams::{self, Content, Head, Part};
-use crate::stacks::delivery;
 use crate::transport::frame::Frame;
-use crate::{Event, SocketPeer};
 
 type Machine = history::History<SocketPeer>;
 

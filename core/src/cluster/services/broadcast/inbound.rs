@@ -7,7 +7,8 @@
 
 use alloc::collections::VecDeque;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+
 use crate::cluster::{Message, Metrics};
 
 /// The number of delivered messages that ends a turn. Delivering this many takes less than a

@@ -20,14 +20,15 @@ use core::mem;
 use core::ops::Range;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams::{self, BURST, Stream};
+use rumormill_protocols::stacks::delivery;
+
 use super::tree::Tree;
-use crate::SocketPeer;
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
 use crate::cluster::services::collecting::{CollectingService, Quota, Update};
 use crate::cluster::view::NodeView;
-use crate::protocols::streams::{self, BURST, Stream};
-use crate::stacks::delivery;
 
 /// Polls are held back only if the stall timeout has this many gossip intervals. With fewer, the origin could
 /// leave a member behind that it has not asked.

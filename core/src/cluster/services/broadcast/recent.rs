@@ -10,15 +10,15 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use arrayvec::ArrayVec;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::reach::Reach;
+use rumormill_contract::rumor::Id;
+use rumormill_contract::util::budget::{self, MemoryBudget};
 
 use super::flush::complete_before;
-use crate::SocketPeer;
 use crate::cluster::Member;
 use crate::cluster::event::messages::Messages;
 use crate::cluster::view::NodeView;
-use crate::reach::Reach;
-use crate::rumor::Id;
-use crate::util::budget::{self, MemoryBudget};
 
 /// The number of messages that are kept.
 const MESSAGES: usize = 20;

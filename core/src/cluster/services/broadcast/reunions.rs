@@ -5,11 +5,12 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery;
+
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
-use crate::protocols::streams;
-use crate::stacks::delivery;
 use crate::transport::frame::Frame;
 
 /// For how many probe intervals a member is asked.

@@ -33,16 +33,16 @@ use core::time::Duration;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::SliceRandom;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::fanout::{FANOUT, Hop, Progress, Route, Zone, saves_copies};
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery;
 
 use super::activity::{Activity, Load, Sent};
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::fitness::Fitness;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState, Message};
-use crate::protocols::fanout::{FANOUT, Hop, Progress, Route, Zone, saves_copies};
-use crate::protocols::streams;
-use crate::stacks::delivery;
 use crate::transport::frame::Frame;
 
 /// The time without changes that precedes a new plan, in gossip intervals. It is 10 s by default,

@@ -9,7 +9,8 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+
 use crate::cluster::MemberState;
 use crate::cluster::view::NodeView;
 

@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 

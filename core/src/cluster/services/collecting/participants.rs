@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 use core::hash::Hasher;
 use core::net::IpAddr;
 
+use rumormill_contract::SocketPeer;
 use siphasher::sip::SipHasher13;
 
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 
 #[derive(Default)]

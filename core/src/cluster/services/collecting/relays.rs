@@ -14,13 +14,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use core::{iter, mem};
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::fanout::{Route, Zone};
+
 use super::hash;
 use super::sending::is_silent;
-use crate::SocketPeer;
 use crate::cluster::MemberState;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::protocols::fanout::{Route, Zone};
 
 pub(super) struct Relays {
     /// Orders the members. Different nodes load different relays, and each keeps its order through churn.

@@ -12,12 +12,13 @@
 use core::mem;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::collecting::Message;
+use rumormill_protocols::protocols::currency::Watermark;
+use rumormill_protocols::protocols::map::Dot;
+
 use super::Update;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
-use crate::protocols::collecting::Message;
-use crate::protocols::currency::Watermark;
-use crate::protocols::map::Dot;
 use crate::transport::frame::{Extension, Frame};
 use crate::transport::path::{Bulk, Class};
 

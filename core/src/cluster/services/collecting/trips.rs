@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
 
-use crate::SocketPeer;
 use crate::cluster::PathStats;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;

@@ -3,10 +3,9 @@
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-
-use crate::SocketPeer;
-use crate::protocols::{map, streams};
-use crate::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
+use rumormill_protocols::protocols::{map, streams};
 
 /// A message that its sender would otherwise have sent to all members.
 #[derive(Clone, PartialEq, Debug)]
@@ -65,10 +64,10 @@ impl Update {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use rumormill_protocols::protocols::streams::{Content, Part};
 
     use super::*;
     use crate::cluster::testing::peer;
-    use crate::protocols::streams::{Content, Part};
 
     proptest! {
         #[test]

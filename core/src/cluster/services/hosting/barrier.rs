@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 use core::{iter, mem};
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget::{self, MemoryBudget};
 
 use super::queue::ByteQueue;
-use crate::SocketPeer;
-use crate::util::budget::{self, MemoryBudget};
 
 /// The protocol is paused when this many bytes of output are held. This amount plus one message of
 /// the maximum size still fits into the send queue for a member.

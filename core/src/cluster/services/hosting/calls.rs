@@ -10,11 +10,11 @@ use core::ops::Range;
 use core::panic::AssertUnwindSafe;
 use core::time::Duration;
 
+use rumormill_contract::util::budget::{self, MemoryBudget};
+use rumormill_contract::{CallId, SocketPeer};
 use siphasher::sip::SipHasher13;
 
 use super::ProtocolError;
-use crate::util::budget::{self, MemoryBudget};
-use crate::{CallId, SocketPeer};
 
 /// The maximum number of open calls plus untaken results. Tracking this many takes a few megabytes.
 const CAPACITY: usize = 1 << 16;

@@ -3,11 +3,13 @@
 use alloc::string::String;
 use core::net::SocketAddr;
 
-use crate::MAX_REQUESTS;
+use rumormill_contract::Overstep;
+use rumormill_contract::record::RecoveryError;
+use rumormill_contract::subject::InvalidSubject;
+use rumormill_contract::wire::Malformed;
+use rumormill_protocols::protocols::negotiation::MAX_PROTOCOLS;
+
 use crate::cluster::Member;
-use crate::protocols::negotiation::MAX_PROTOCOLS;
-use crate::subject::InvalidSubject;
-use crate::wire::Malformed;
 
 /// Why a protocol cannot be hosted, or why an operation on a hosted protocol has failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -37,7 +39,7 @@ pub enum ProtocolError {
     /// host.
     #[error("the protocol waits for its first neighbours; try again later")]
     Starting,
-    /// Backpressure: the protocol [has no room](crate::Protocol::has_room), earlier requests have used up its quota,
+    /// Backpressure: the protocol [has no room](rumormill_contract::Protocol::has_room), earlier requests have used up its quota,
     /// or it waits for its disk.
     #[error("the protocol has no capacity for the request; try again later")]
     Blocked,
@@ -56,7 +58,7 @@ pub enum ProtocolError {
     /// the answer.
     #[error("the protocol has not answered in time; the operation may still take effect")]
     Unanswered,
-    /// The protocol of this name is [durable](crate::Durable), but no storage is set up for it.
+    /// The protocol of this name is [durable](rumormill_contract::Durable), but no storage is set up for it.
     #[error(
         "the protocol `{0}` is durable; add it with `durable_protocol`, and give the node a `data_dir`, or an \
          `Endpoint` its `protocol_storage`"
@@ -69,23 +71,6 @@ pub enum ProtocolError {
     /// last stored state is kept.
     #[error("the protocol is stopped, since its state cannot be stored: {0}")]
     Unstorable(String),
-}
-
-/// Why a stored state cannot be used.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum RecoveryError {
-    /// The stored state has this [format](crate::Durable::FORMAT), which is later than the
-    /// protocol's.
-    #[error("has the later format {0}; run the program that has written it")]
-    LaterFormat(u32),
-    /// The stored state has this earlier format, and [`migrate`](crate::Durable::migrate) returned
-    /// `None`.
-    #[error("has the earlier format {0}; convert it in `Durable::migrate`")]
-    NoMigration(u32),
-    /// The stored state is damaged, or of another type.
-    #[error("cannot be decoded; if its type has changed, raise `Durable::FORMAT`, and migrate it")]
-    Undecodable,
 }
 
 impl ProtocolError {
@@ -113,11 +98,8 @@ pub enum Problem {
     #[error("has panicked, and stays stopped until the node restarts: {0}")]
     Panicked(String),
     /// A handler has tried to change the protocol's neighbours, or has made more than
-    /// [`MAX_REQUESTS`] requests between protocol layers.
-    #[error(
-        "has tried to change its neighbours, which needs the low-level driver, or to pass more than \
-         {MAX_REQUESTS} requests between its layers in one step"
-    )]
+    /// [`MAX_REQUESTS`](rumormill_contract::MAX_REQUESTS) requests between protocol layers.
+    #[error("{Overstep}")]
     Refused,
     /// An outgoing message was dropped because it is too long. The field is its length in bytes.
     #[error(
@@ -140,18 +122,18 @@ pub enum Problem {
         "cannot decode a message of {0}: {1}; change the version whenever the messages change, and {POSTCARD_LIMITS}"
     )]
     Undecodable(Member, Malformed),
-    /// An outgoing message was dropped because [postcard cannot carry it](crate::wire_by_serde!).
+    /// An outgoing message was dropped because [postcard cannot carry it](rumormill_contract::wire_by_serde!).
     #[error("cannot encode a message, which was dropped; {POSTCARD_LIMITS}")]
     Unencodable,
     /// The given member hosts a different version of the protocol. The second field is that
     /// version.
     #[error("has version {1} at {0}, which is therefore no neighbour; upgrade the older one")]
     OtherVersion(Member, u32),
-    /// The node left before the protocol was [flushed](crate::Protocol::is_flushed), or before its
+    /// The node left before the protocol was [flushed](rumormill_contract::Protocol::is_flushed), or before its
     /// messages had arrived.
     #[error("was not flushed when the node left, so its latest requests may be lost")]
     Unflushed,
-    /// A message was dropped because its destination was a [contact](crate::Peer::to_contact): a
+    /// A message was dropped because its destination was a [contact](rumormill_contract::Peer::to_contact): a
     /// bare address that identifies no particular process.
     #[error(
         "has sent a message to the contact {0}, which was dropped; send to a neighbour, or to the \

@@ -12,18 +12,18 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use postcard::ser_flavors::Size;
+use rumormill_contract::record::{Codec, Comparison, Update, Verified};
+use rumormill_contract::trace::{Budget, Section};
+use rumormill_contract::util::budget::MemoryBudget;
+use rumormill_contract::wire::{Malformed, Reader, Wire, try_encode};
+use rumormill_contract::{CallId, Change, Event, Input, Neighborhood, Protocol, SocketPeer};
+use rumormill_protocols::driver::{Host, Recordable, Work};
 
 use super::calls::Calls;
 use super::observer::{Observation, Observer, report};
 use super::queue::ByteQueue;
-use super::record::{Codec, Comparison, Update, Verified};
 use super::{ProtocolError, RecoveryError};
 use crate::cluster::config::TICK;
-use crate::driver::{Host, Input, Recordable, Work};
-use crate::trace::{Budget, Section};
-use crate::util::budget::MemoryBudget;
-use crate::wire::{Malformed, Reader, Wire, try_encode};
-use crate::{CallId, Change, Event, Neighborhood, Protocol, SocketPeer};
 
 /// The cause of a step.
 #[derive(Clone, Copy)]

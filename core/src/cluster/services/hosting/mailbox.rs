@@ -5,6 +5,10 @@ use alloc::vec::Vec;
 use core::mem;
 
 use bytes::Bytes;
+use rumormill_contract::util::budget::MemoryBudget;
+use rumormill_contract::wire::{Malformed, encode_message};
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::protocols::negotiation::ProtocolId;
 
 use super::queue::ByteQueue;
 use super::quota::Quota;
@@ -12,12 +16,8 @@ use super::{Problem, Traffic};
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
-use crate::protocols::negotiation::ProtocolId;
 use crate::transport::frame::{Frame, MAX_HOSTED};
 use crate::transport::path::{Bulk, Lane};
-use crate::util::budget::MemoryBudget;
-use crate::wire::{Malformed, encode_message};
-use crate::{Peer, SocketPeer};
 
 pub(super) struct Mailbox {
     pub(super) id: ProtocolId,

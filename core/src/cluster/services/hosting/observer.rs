@@ -7,7 +7,7 @@ use alloc::sync::Arc;
 use core::panic::RefUnwindSafe;
 use core::time::Duration;
 
-use crate::{Change, Event, Protocol, SocketPeer};
+use rumormill_contract::{Change, Event, Protocol, SocketPeer};
 
 /// A callback that receives the observations of every step.
 pub type Observer<X> = Arc<dyn Fn(Observation<'_, X>) + Send + Sync + RefUnwindSafe>;

@@ -3,7 +3,7 @@
 
 use alloc::collections::VecDeque;
 
-use crate::util::budget::{self, MemoryBudget};
+use rumormill_contract::util::budget::{self, MemoryBudget};
 
 /// A queue is full once it holds this many bytes. A memory limit may lower this capacity.
 const CAPACITY: usize = 16 << 20;

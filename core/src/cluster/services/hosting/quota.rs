@@ -7,9 +7,9 @@ use core::sync::atomic::Ordering::Relaxed;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::util::budget::{self, MemoryBudget};
 
 use super::queue::OVERHEAD;
-use crate::util::budget::{self, MemoryBudget};
 
 /// The processor time charged for each *step*, one run of a handler. This crate cannot read a
 /// clock, so it charges a fixed amount that is several times the cost of a simple handler.

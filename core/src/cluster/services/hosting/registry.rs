@@ -8,21 +8,21 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::panic::{AssertUnwindSafe, RefUnwindSafe};
 
+use rumormill_contract::record::Codec;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::util::budget::MemoryBudget;
+use rumormill_contract::wire::Wire;
+use rumormill_contract::{Protocol, SocketPeer};
+use rumormill_protocols::protocols::negotiation::ProtocolId;
 use siphasher::sip::SipHasher13;
 
 use super::instance::{Instance, Typed};
 use super::mailbox::Mailbox;
 use super::observer::Observer;
-use super::record::Codec;
 use super::runner::Runner;
 use super::{Hosting, ProtocolError, Storage};
 use crate::cluster::view::NodeView;
-use crate::protocols::negotiation::ProtocolId;
-use crate::subject::Subject;
 use crate::transport::path::Lane;
-use crate::util::budget::MemoryBudget;
-use crate::wire::Wire;
-use crate::{Protocol, SocketPeer};
 
 /// Runs protocol code, and returns the panic message if it panics. The I/O adapter supplies this
 /// function, because catching a panic needs `std`.

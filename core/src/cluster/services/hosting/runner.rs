@@ -15,6 +15,13 @@ use core::time::Duration;
 use bytes::Bytes;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::trace::Section;
+use rumormill_contract::{
+    CallId, Change, FromRng, MAX_MEMBERS, Neighborhood, Protocol, SocketPeer,
+};
+use rumormill_protocols::driver::Recordable;
+use rumormill_protocols::protocols::negotiation::ProtocolId;
 
 use super::barrier::Barrier;
 use super::calls::Calls;
@@ -22,14 +29,8 @@ use super::instance::{Cause, Instance, Typed};
 use super::mailbox::Mailbox;
 use super::quota::{BURST, STEP};
 use super::{Exclusion, Guard, Problem, ProtocolError, ProtocolStatus, Storage, Traffic};
-use crate::cluster::MAX_MEMBERS;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::driver::Recordable;
-use crate::protocols::negotiation::ProtocolId;
-use crate::subject::Subject;
-use crate::trace::Section;
-use crate::{CallId, Change, FromRng, Neighborhood, Protocol, SocketPeer};
 
 pub(crate) struct Runner {
     /// The protocol. It takes no further step after a panic, so it is unwind safe.
@@ -129,7 +130,8 @@ impl Runner {
             running: self.phase == Phase::Running,
             panic: panic.cloned(),
             store_error: store_error.cloned(),
-            stored_bytes: storage.map(|it| it.record(name).map_or(0, super::record::size)),
+            stored_bytes: storage
+                .map(|it| it.record(name).map_or(0, rumormill_contract::record::size)),
             traffic: Traffic {
                 dropped_notices: work.missed,
                 refused: work.overflows,

@@ -27,7 +27,7 @@ pub struct ProtocolStatus {
     /// The protocol's counters.
     pub traffic: Traffic,
     /// The size of the latest encoded state, in bytes. `None` unless the protocol is
-    /// [durable](crate::Durable).
+    /// [durable](rumormill_contract::Durable).
     pub stored_bytes: Option<u64>,
     /// Why the state cannot be stored. If `running` is still true, the protocol is only paused, and
     /// resumes when the disk works again.

@@ -6,9 +6,10 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::fmt;
 
+use rumormill_protocols::keys::{KeyId, KeyRefused};
+use rumormill_protocols::protocols::key_rotation::{MemberKeys, Progress, Survey, Undecided};
+
 use crate::cluster::{Member, MemberState};
-use crate::keys::{KeyId, KeyRefused};
-use crate::protocols::key_rotation::{MemberKeys, Progress, Survey, Undecided};
 
 /// The keys of all members that have not left.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,4 +1,4 @@
-//! Drives the [currency](crate::protocols::currency) protocol, which decides whether the replica has
+//! Drives the [currency](rumormill_protocols::protocols::currency) protocol, which decides whether the replica has
 //! the writes that it should have.
 //!
 //! This module only connects the protocol. It reports the replica's counts and comparisons, and passes
@@ -14,6 +14,12 @@ use core::mem;
 use core::time::Duration;
 
 pub(super) use self::leaving::Leaving;
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::currency::{
+    Counter, Currency, Message, Notice, Observation, Request, Status, Watermark,
+};
+use rumormill_protocols::protocols::map::{self, Digest, Dot, Mark};
+
 use self::starting::FirstCopy;
 use self::writers::Arrivals;
 use super::Machine;
@@ -21,13 +27,7 @@ use crate::cluster::context::Cx;
 use crate::cluster::services::machine::ServiceMachine;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, MemberState};
-use crate::protocols::currency::{
-    Counter, Currency, Message, Notice, Observation, Request, Status, Watermark,
-};
-use crate::protocols::map::unstable::Mark;
-use crate::protocols::map::{self, Digest, Dot};
 use crate::transport::frame::{Extension, Frame};
-use crate::{Event, SocketPeer};
 
 /// The most runs of missing writes that a pass reports at a time. One is enough to mark the replica.
 const RUNS: usize = 8;

@@ -9,11 +9,11 @@ use core::fmt;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::map::{Entry, Replica};
 use serde::Serialize;
 
 use self::owners::Owners;
-use crate::SocketPeer;
-use crate::protocols::map::{Entry, Replica};
 
 /// A key with its value. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]

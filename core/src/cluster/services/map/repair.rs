@@ -4,12 +4,13 @@ pub(super) mod serving;
 pub(super) mod slices;
 pub(super) mod sources;
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::currency::{Status, Watermark};
+use rumormill_protocols::protocols::map::{self, Message, Request};
+
 use self::slices::Slice;
 use super::MapService;
 use crate::cluster::context::Cx;
-use crate::protocols::currency::{Status, Watermark};
-use crate::protocols::map::{self, Message, Request};
-use crate::{Event, SocketPeer};
 
 impl MapService {
     pub(super) fn on_digest(&mut self, cx: &mut Cx<'_>, from: SocketPeer, digest: map::Digest) {

@@ -13,9 +13,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use core::{fmt, mem};
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::map::{Interval, Message, Replica, Seen};
+
 use self::format::{Record, Snapshot};
 use super::Machine;
-use crate::SocketPeer;
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::event::ANSWER_TIMEOUT;
@@ -23,7 +25,6 @@ use crate::cluster::event::sink::{EventSink, WarningKey};
 use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::lifecycle::{LifecycleView, StoredMembers};
 use crate::cluster::view::NodeView;
-use crate::protocols::map::{Interval, Message, Replica, Seen};
 
 /// Writes and repairs wait for the disk when this many changed keys are unstored. Tracking this
 /// many keys takes a few megabytes.

@@ -20,6 +20,9 @@ use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{CallId, SocketPeer};
+use rumormill_protocols::protocols::queries::slots_for;
 
 use super::directory::Participants;
 use super::table::shard_of;
@@ -30,9 +33,6 @@ use crate::cluster::context::Cx;
 use crate::cluster::queries::fair_queue::Ticket;
 use crate::cluster::queries::waiting::Submitted;
 use crate::cluster::queries::{Ask, CallError, QueriesService, QueryId};
-use crate::protocols::queries::slots_for;
-use crate::subject::Subject;
-use crate::{CallId, SocketPeer};
 
 /// The bounds of the exponential backoff between attempts. They are short, because moving a shard
 /// takes only a few round trips.

@@ -16,11 +16,11 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::mem;
 
+use rumormill_contract::SocketPeer;
 use siphasher::sip::SipHasher13;
 
 use super::options::{Layout, Tag};
 use super::{Candidate, Refusal, Shard, Table};
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState};
 

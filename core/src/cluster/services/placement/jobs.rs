@@ -8,11 +8,11 @@ use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::subject::Subject;
 
 use super::Shard;
 use crate::cluster::Member;
 use crate::cluster::queries::RequestId;
-use crate::subject::Subject;
 
 /// Work on a shard that this node holds. The shard gets no further job until this one is
 /// [finished](crate::cluster::Endpoint::finish_job).

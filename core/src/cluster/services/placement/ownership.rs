@@ -5,8 +5,9 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use rumormill_contract::SocketPeer;
+
 use super::{Shard, Table};
-use crate::SocketPeer;
 
 /// Tracks the shards that one member owns.
 #[derive(Clone, Debug)]

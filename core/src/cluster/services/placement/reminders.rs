@@ -11,8 +11,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
-use crate::protocols::handover::{Envelope, Handover, Leg, Message, Pass};
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::handover::{Envelope, Handover, Leg, Message, Pass};
 
 const INTERVAL: Duration = Duration::from_millis(150);
 

@@ -17,6 +17,13 @@ use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::subject::Subject;
+use rumormill_contract::trace::{Budget, Section};
+use rumormill_contract::{Event, Input, SocketPeer};
+use rumormill_protocols::driver::{Host, Recordable};
+use rumormill_protocols::protocols::handover::{
+    Envelope, Handover, Leg, Message, Notice, Origin, Request, Settings, Timer, View,
+};
 
 use super::damping::Damping;
 use super::departure::{Departure, Milestone};
@@ -36,15 +43,8 @@ use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::queries::{CallError, QueriesService, Query, QueryId};
 use crate::cluster::services::error::{check_joined, check_listed};
 use crate::cluster::view::NodeView;
-use crate::driver::{Host, Input, Recordable};
-use crate::protocols::handover::{
-    Envelope, Handover, Leg, Message, Notice, Origin, Request, Settings, Timer, View,
-};
-use crate::subject::Subject;
-use crate::trace::{Budget, Section};
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
-use crate::{Event, SocketPeer};
 
 type Machine = Handover<SocketPeer>;
 

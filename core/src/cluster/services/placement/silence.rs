@@ -14,11 +14,12 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::handover::{Handover, Message, Request};
+
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState};
-use crate::protocols::handover::{Handover, Message, Request};
 
 /// How long to wait for a reply before it counts as overdue. The handover repeats an unanswered
 /// request at least twice in this time.

@@ -9,12 +9,12 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::subject::Subject;
 
 use super::directory::Participants;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::queries::{CallError, QueriesService, QueryId};
-use crate::subject::Subject;
 
 /// The maximum number of queries in flight.
 const WINDOW: usize = 64;

@@ -25,11 +25,13 @@
 
 use alloc::collections::BTreeMap;
 
+use rumormill_contract::subject::Subject;
+use rumormill_contract::{CallId, SocketPeer};
+use rumormill_protocols::protocols::queries::Tally;
+
 use super::Shard;
+use crate::cluster::config::layers::MachineSettings;
 use crate::cluster::{Config, ServiceError};
-use crate::protocols::queries::Tally;
-use crate::subject::Subject;
-use crate::{CallId, SocketPeer};
 
 /// Each shard's window is `limit` divided by this number.
 const SHARD_SHARE: u64 = 32;

@@ -6,12 +6,12 @@ use alloc::string::String;
 use core::net::SocketAddr;
 
 use bytes::Bytes;
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_contract::subject::Subject;
+use rumormill_protocols::protocols::queries::MAX_PAYLOAD;
 
 use crate::cluster::ServiceError;
 use crate::cluster::queries::CallError;
-use crate::protocols::queries::MAX_PAYLOAD;
-use crate::rumor::PayloadTooLong;
-use crate::subject::Subject;
 
 const HANDLER: &str = "rumormill.placement.";
 

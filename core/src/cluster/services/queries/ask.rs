@@ -7,16 +7,16 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::rumor::PayloadTooLong;
+use rumormill_contract::subject::Subject;
+use rumormill_protocols::protocols::queries::MAX_PAYLOAD;
 
 use super::CallError;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::error::{ServiceError, addressees, check_askable};
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Recipients};
-use crate::protocols::queries::MAX_PAYLOAD;
-use crate::rumor::PayloadTooLong;
-use crate::subject::Subject;
 
 /// A payload of up to this many bytes is *short*, and never waits for a path. The number of open
 /// queries to one member is limited, so all short payloads together fit into the path's queue.

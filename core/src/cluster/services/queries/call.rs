@@ -5,11 +5,11 @@ use alloc::string::{String, ToString};
 use core::net::SocketAddr;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::queries::BUSY;
 
 use super::{Answer, Reply};
-use crate::SocketPeer;
 use crate::cluster::{Member, ServiceError};
-use crate::protocols::queries::BUSY;
 
 /// The error with which a leaving member refuses a query. Part of the wire format, like [`BUSY`].
 pub(super) const LEAVING: &str = "the member is leaving, so its handler has not run";
@@ -85,7 +85,7 @@ impl Reply {
             Answer::Value(value) => Ok(value),
             Answer::Error(text) => Err(refusal(&text).unwrap_or(CallError::Failed(text))),
             Answer::NoHandler => Err(CallError::NoHandler),
-            Answer::Silent => Err(CallError::NoReply),
+            _ => Err(CallError::NoReply),
         }
     }
 }

@@ -6,12 +6,12 @@ use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::subject::Subject;
 
 use super::fair_queue::Ticket;
 use super::{Ask, CallError, QueriesService, Query, QueryId};
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
-use crate::subject::Subject;
 
 #[derive(Default)]
 pub(super) struct Diverted {

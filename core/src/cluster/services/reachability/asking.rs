@@ -7,10 +7,10 @@ use core::time::Duration;
 use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::SliceRandom;
+use rumormill_contract::SocketPeer;
 
 use super::probing::{LONG, PROBING, SHORT};
 use super::{Incomplete, Link, Reachability, Untested, Via, diagnosis};
-use crate::SocketPeer;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, MemberState};

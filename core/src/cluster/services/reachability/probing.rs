@@ -4,11 +4,12 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::wire::DEFAULT_MAX_DATAGRAM;
+
 use crate::cluster::context::Cx;
 use crate::transport::frame::Frame;
 use crate::transport::frame::reachability::{Control, MAX_PARTICIPANTS, Message, Tally, TestId};
-use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 /// The number of short probes for each link.
 pub(super) const SHORT: u8 = 36;

@@ -6,9 +6,10 @@ use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use rumormill_contract::util::text::printable;
+
 use super::Incomplete;
 use crate::cluster::Member;
-use crate::util::text::printable;
 
 /// Who reaches whom.
 #[derive(Clone, PartialEq, Debug)]

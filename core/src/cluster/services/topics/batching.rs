@@ -16,12 +16,13 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use hashbrown::HashMap;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_protocols::protocols::topics::{
+    Audience, BatchBuilder, Family, Overflow, Request, SubscriptionId, Topics, size,
+};
 
 use super::pacing::Pacer;
-use crate::SocketPeer;
-use crate::protocols::topics::unstable::BatchBuilder;
-use crate::protocols::topics::{Audience, Family, Overflow, Request, SubscriptionId, Topics, size};
-use crate::subject::{Pattern, Subject};
 
 /// The maximum number of audiences in open batches, and thus of open batches. It is small enough
 /// that a linear search costs less than a protocol step.
@@ -323,8 +324,8 @@ impl Batches {
         self.spare.take_if(|_| self.open.is_empty());
         self.latest = 0;
         match overflow {
-            Overflow::Wait => Request::PublishBatch(messages.finish()),
             Overflow::Drop => Request::PublishOrDrop(messages.finish(), None),
+            _ => Request::PublishBatch(messages.finish()),
         }
     }
 }

@@ -10,12 +10,13 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::{MAX_MEMBERS, SocketPeer};
+use rumormill_protocols::protocols::membership::Notice;
+use rumormill_protocols::protocols::topics::{Message, Request, Topics};
+
+use crate::cluster::MemberState;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::MemberChange;
-use crate::cluster::{MAX_MEMBERS, MemberState};
-use crate::protocols::membership::Notice;
-use crate::protocols::topics::{Message, Request, Topics};
 
 /// A node notices an outage within this many probe intervals of the first failure that it causes.
 const NOTICING_INTERVALS: u32 = 10;

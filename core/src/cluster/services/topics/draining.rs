@@ -4,9 +4,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::topics::Topics;
+
 use crate::cluster::view::NodeView;
-use crate::protocols::topics::Topics;
 
 /// Draining stops after this long without progress. A message of the maximum size, 1 MiB, takes
 /// about 120 s at 70 kbit/s.

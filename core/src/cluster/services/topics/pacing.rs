@@ -7,8 +7,9 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+
 use super::batching::MAX_OPEN;
-use crate::SocketPeer;
 
 /// The bucket size: this many batches may be sent without delay, so that short exchanges are not
 /// slowed down.

@@ -9,9 +9,9 @@ use core::time::Duration;
 use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_protocols::protocols::path::MtuDiscovery;
 
 use super::cubic::{Cubic, Fate};
-use crate::protocols::path::MtuDiscovery;
 use crate::transport::path::{Bulk, Packet, Receiver, Rtt, Scratch, Sender};
 
 pub(super) const MS: Duration = Duration::from_millis(1);

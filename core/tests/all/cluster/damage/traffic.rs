@@ -11,14 +11,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use std::{iter, mem};
 
-use rumormill_core::bytes::Bytes;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::mechanisms;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::placement::Options;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::{Config, Endpoint, Event, Outcome, Output, Recipients, Requirement};
-use rumormill_core::protocols::search::Mode;
-use rumormill_core::unstable::mechanisms;
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_protocols::protocols::search::Mode;
 
 use super::mail::Mail;
 

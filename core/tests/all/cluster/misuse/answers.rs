@@ -139,11 +139,10 @@ fn a_query_may_take_its_whole_timeout() {
     assert!(matches!(driver.run(4)[..], [Warning::QueryOverdue { .. }]));
 }
 
-#[cfg(feature = "encryption")]
 #[test]
 fn keys_must_be_stored() {
     use rumormill_core::cluster::{NextKey, RotateOptions};
-    use rumormill_core::keys::{Key, KeyRing};
+    use rumormill_protocols::keys::{Key, KeyRing};
 
     check("`keys_stored`", || {
         let keys = KeyRing::new(Key::from_bytes([1; 32]));

@@ -2,10 +2,10 @@
 
 use std::iter;
 
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::placement::Options;
 use rumormill_core::cluster::{Endpoint, Event, NotReady, Outcome, Requirement, SendError};
-use rumormill_core::{Epoch, SocketPeer};
 
 use super::{MS, Nodes, address, mentions, settled};
 

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use rumormill_core::driver::Transmit;
+use rumormill_protocols::driver::Transmit;
 use tokio::net::UdpSocket;
 
 #[derive(Debug, Default)]

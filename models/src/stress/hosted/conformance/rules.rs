@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::{Change, Peer, SocketPeer};
+use rumormill_contract::{Change, Peer, SocketPeer};
+use rumormill_engine::world::hosted::detector::{apply, change_of};
 
 use super::spy::{Entry, Input};
-use crate::world::hosted::detector::{apply, change_of};
 
 /// A behaviour that the model allows, and that the tests expect to see on real nodes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -5,7 +5,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use rumormill_core::{Change, Context, Never, Peer, Protocol, SocketPeer, Ticks, wire_by_serde};
+use rumormill_contract::{
+    Change, Context, Never, Peer, Protocol, SocketPeer, Ticks, wire_by_serde,
+};
 use serde::{Deserialize, Serialize};
 
 thread_local!(pub(super) static LOG: RefCell<Vec<Entry>> = RefCell::default());

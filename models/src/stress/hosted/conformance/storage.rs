@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use rumormill_core::{
+use rumormill_contract::{
     CallId, Callable, Context, Durable, Never, Protocol, SocketPeer, wire_by_serde,
 };
 use serde::{Deserialize, Serialize};

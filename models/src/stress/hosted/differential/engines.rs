@@ -4,22 +4,23 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rumormill_core::{Bias, Peer, Randomness, SocketPeer, Ticks};
+use rumormill_contract::{Bias, Peer, Randomness, SocketPeer, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
+use rumormill_engine::explore::PropertyKind::Always;
+use rumormill_engine::simulate::seeded;
+use rumormill_engine::stateright::NodeActor;
+use rumormill_engine::world::group;
 use stateright::actor::{ActorModel, Network};
 use stateright::{Checker, Expectation, Model};
 
 use super::protocol::{Observed, Random, Style};
 use crate::check::calls::Calls;
 use crate::check::start::Start;
-use crate::explore::Limits;
-use crate::explore::PropertyKind::Always;
-use crate::simulate::seeded;
-use crate::stateright::NodeActor;
 use crate::stress::Scenario;
 use crate::stress::hosted::{StressCheck, Typed};
 use crate::stress::scenario::{Action, Step};
-use crate::world::group;
-use crate::{ClusterCheck, ClusterProperty, ClusterState, ModelPeer};
+use crate::{ClusterCheck, ClusterProperty, ClusterState};
 
 /// The states of the running nodes.
 pub(super) type Observation = Vec<Observed>;

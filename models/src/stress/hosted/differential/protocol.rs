@@ -1,9 +1,8 @@
 //! Random protocols whose reactions follow from a seed. All nodes run the same code, and none compares peers.
 
-use rumormill_core::{Context, Peer, Protocol, Randomness, Ticks, wire_by_serde};
+use rumormill_contract::{Context, Peer, Protocol, Randomness, Ticks, wire_by_serde};
+use rumormill_engine::simulate::seeded;
 use serde::{Deserialize, Serialize};
-
-use crate::simulate::seeded;
 
 const VALUES: u32 = 4;
 /// The timer that only sets itself again.

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::endpoint::securing;
 use rumormill_core::cluster::map::{Refusal, WatchId, Write, WriteError, WriteId};
-use rumormill_core::unstable::securing;
 
 use super::{TIMEOUT, requirement};
 use crate::stress::coverage::Counter;

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
-use rumormill_core::protocols::search::MAX_RESULTS;
-use rumormill_core::rumor::Id;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::rumor::Id;
+use rumormill_protocols::protocols::search::MAX_RESULTS;
 
 use super::{NOISE, TIMEOUT};
 use crate::stress::coverage::Counter;

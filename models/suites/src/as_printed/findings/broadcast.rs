@@ -1,9 +1,9 @@
 //! Model-checking suites for Algorithm 5 (Rényi-Erdős broadcast), as transcribed from its paper in
 //! `as_printed::renyi_erdos`. `refuting` marks a property that is expected to fail.
 
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Local, Scheduler, Setting};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Local, Scheduler, Setting};
 
 use super::group;
 use crate::Suite;

@@ -4,9 +4,9 @@
 //! The algorithm pings each neighbour, and replaces a silent neighbour with a node from
 //! `RandomNode()`.
 
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting};
 
 use super::{MISSING, group, view};
 use crate::Suite;

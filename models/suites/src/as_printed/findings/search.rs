@@ -2,9 +2,9 @@
 //! numbers refer to the listing in `as_printed::gnutella`. `refuting` marks a property that is
 //! expected to fail.
 
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Scheduler, Setting, Snapshot};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Scheduler, Setting, Snapshot};
 
 use super::{Listener, group};
 use crate::Suite;

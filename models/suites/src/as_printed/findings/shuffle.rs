@@ -4,9 +4,9 @@
 //! A *view* is a node's list of neighbours. A *pointer* is an entry of a view or of a shuffle
 //! message: a directed edge of the overlay.
 
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Scheduler, Setting};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Scheduler, Setting};
 
 use super::{MISSING, group, view};
 use crate::Suite;

@@ -3,10 +3,10 @@
 //!
 //! The walk's last node sends `WALK-DONE` to the node that started the walk, its *origin*.
 
-use rumormill_core::Bias;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::Bias;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
 
 use super::{Listener, group, view};
 use crate::Suite;

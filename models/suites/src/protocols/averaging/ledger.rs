@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::averaging::{Averaging, Count, Held};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Application, Snapshot};
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Application, Snapshot};
+use rumormill_protocols::protocols::averaging::{Averaging, Count, Held};
 
 use crate::framework::recast;
 

@@ -7,13 +7,13 @@ use std::array;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::currency::synchronization::{self, Replica};
-use rumormill_core::unstable::currency::{
+use rumormill_contract::{Context, Neighborhood, Never, Pending, Protocol, Route, Ticks, Wiring};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::currency::synchronization::{self, Replica};
+use rumormill_protocols::protocols::currency::{
     Counter, Currency, Message, Notice, Observation, ReplicaState, Request, Settings, Status,
     Watermark,
 };
-use rumormill_core::{Context, Neighborhood, Never, Pending, Protocol, Route, Ticks, Wiring};
-use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
 use crate::bugs;

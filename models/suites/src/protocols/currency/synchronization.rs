@@ -15,13 +15,15 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use rumormill_core::unstable::currency::synchronization::{
+use rumormill_contract::{
+    Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring,
+};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::currency::synchronization::{
     Notice, Replica, Request, Settings, Synchronization,
 };
-use rumormill_core::{Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

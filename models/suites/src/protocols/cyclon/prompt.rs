@@ -5,9 +5,9 @@
 //! are pending at a time, and they can interleave in any order. Two nodes never have pending
 //! requests to each other.
 
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Fault, Scheduler, Setting, later_life};
 
 use super::{CONNECTED, Claim, FORGOTTEN, FULL, Machine, SOUND, Seeded, Shuffles};
 use super::{circle, forgotten, full, simple, sound, stays_connected, symmetric};

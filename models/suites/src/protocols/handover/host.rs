@@ -7,9 +7,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::unstable::handover::{self, Envelope, Notice, Origin, Request, Shard, View};
-use rumormill_core::{Context, Never, Pending, Protocol, Route, Ticks, Wiring, as_set};
-use rumormill_models::ModelPeer;
+use rumormill_contract::{Context, Never, Pending, Protocol, Route, Ticks, Wiring, as_set};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::handover::{
+    self, Envelope, Notice, Origin, Request, Shard, View,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::recast;

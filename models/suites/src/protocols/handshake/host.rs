@@ -5,12 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::driver::session::crypto::{Nonce, SessionId, Signed};
-use rumormill_core::driver::session::{OpenError, handshake as real};
-use rumormill_core::unstable::exchange::{InitiationOf, Response};
-use rumormill_core::unstable::noise as real_noise;
-use rumormill_core::{Context, Never, Protocol, Ticks};
-use rumormill_models::ModelPeer;
+use rumormill_contract::{Context, Never, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::driver::session::crypto::{Nonce, SessionId, Signed};
+use rumormill_protocols::driver::session::exchange::{InitiationOf, Response};
+use rumormill_protocols::driver::session::{OpenError, handshake as real, noise as real_noise};
 use serde::{Deserialize, Serialize};
 
 use super::symbolic::{Cipher, Share, Symbolic};

@@ -4,13 +4,15 @@
 //! The responder first issues a *cookie*, a token bound to the initiator's address. The initiator
 //! returns it in an `Initiation`, and the responder completes the exchange with a `Response`.
 
-use rumormill_core::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
-use rumormill_core::driver::session::crypto::{Crypto as _, Extensions, Message};
-use rumormill_core::unstable::exchange::{Initiation, InitiationOf, KeyExchange as _, Response};
-use rumormill_core::unstable::noise::{Noise, Step};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::Fault;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::Fault;
+use rumormill_protocols::driver::session::ForwardSecrecy::{self, Off, Prefer, Require};
+use rumormill_protocols::driver::session::crypto::{Crypto as _, Extensions, Message};
+use rumormill_protocols::driver::session::exchange::{
+    Initiation, InitiationOf, KeyExchange as _, Response,
+};
+use rumormill_protocols::driver::session::noise::{Noise, Step};
 
 use super::host::{Datagram, Real, Request, Seeded};
 use super::symbolic::{Cipher, Key, Symbolic};

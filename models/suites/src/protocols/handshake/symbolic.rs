@@ -3,11 +3,11 @@
 //! A token, MAC or key is represented by the inputs from which it would be computed. Two such
 //! values are therefore equal only if their inputs are equal.
 
-use rumormill_core::driver::session::OpenError;
-use rumormill_core::driver::session::crypto::{Crypto, Message, Packet, SessionId, Signed};
-use rumormill_core::keys::KeyId;
-use rumormill_core::unstable::exchange::{InitiationOf, KeyExchange};
-use rumormill_models::ModelPeer;
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::driver::session::OpenError;
+use rumormill_protocols::driver::session::crypto::{Crypto, Message, Packet, SessionId, Signed};
+use rumormill_protocols::driver::session::exchange::{InitiationOf, KeyExchange};
+use rumormill_protocols::keys::KeyId;
 use serde::{Deserialize, Serialize};
 
 /// The secrets of a process.

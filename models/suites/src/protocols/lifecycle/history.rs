@@ -9,11 +9,13 @@
 //! each sent one segment, and node 1 sends a second at any time. Until then both streams are idle,
 //! so digests omit them.
 
-use rumormill_core::unstable::lifecycle::history::{History, Message, Request, Settings};
-use rumormill_core::{Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_contract::{
+    Context, Neighborhood, Never, Node, Pending, Protocol, Route, Ticks, Wiring,
+};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Fault, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::lifecycle::history::{History, Message, Request, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::case::Case;

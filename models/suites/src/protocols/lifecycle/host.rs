@@ -7,14 +7,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_core::unstable::lifecycle::{
-    self, Flush, Lifecycle, Notice, Recall, Request, Role, Work,
-};
-use rumormill_core::{
+use rumormill_contract::{
     Bias, Context, Effect, Effects, Event, Never, Node, Peer, Positions, Protocol, Randomness,
     Ticks,
 };
-use rumormill_models::ModelPeer;
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::lifecycle::{
+    self, Flush, Lifecycle, Notice, Recall, Request, Role, Work,
+};
 use serde::{Deserialize, Serialize};
 
 use super::list::{Id, MemberList, State};

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use rumormill_core::unstable::lifecycle::{Absentee, List, Listed, Origin, Request};
-use rumormill_core::{Neighborhood, Peer};
-use rumormill_models::ModelPeer;
+use rumormill_contract::{Neighborhood, Peer};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::lifecycle::{Absentee, List, Listed, Origin, Request};
 use serde::{Deserialize, Serialize};
 
 /// The identity of a process: an address, and an *epoch* that grows with each restart. Unlike a

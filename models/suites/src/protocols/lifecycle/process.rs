@@ -6,11 +6,11 @@
 
 use std::collections::VecDeque;
 
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::unstable::lifecycle::{self, Role, Settings};
-use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Peer, Ticks};
-use rumormill_models::ModelPeer;
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::{Effect, Effects, Event, FromRng, Neighborhood, Node, Peer, Ticks};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::lifecycle::{self, Role, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::host::{Host, Machine, NEVER, Timer};

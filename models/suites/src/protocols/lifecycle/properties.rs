@@ -5,10 +5,10 @@
 //! until they return. A node is *sought* while former members try to reach its previous process. A
 //! leaving node *flushes*: it waits until the others have its broadcasts.
 
-use rumormill_core::Protocol;
-use rumormill_core::unstable::lifecycle::Role;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Local, Snapshot};
+use rumormill_contract::Protocol;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Local, Snapshot};
+use rumormill_protocols::protocols::lifecycle::Role;
 
 use super::host::{Host, Phase};
 use super::list::Id;

@@ -1,7 +1,7 @@
 //! Suites for joining through a *virtual seed*, such as a load balancer. Each attempt may lead to
 //! another node, or to the sender itself.
 
-use rumormill_core::Protocol;
+use rumormill_contract::Protocol;
 
 use super::host::{Host, Machine};
 use super::list::Id;

@@ -8,15 +8,15 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::convert::identity;
 
-use rumormill_core::protocols::map::{
-    Comparison, Dot, Entry, Map, Notice, Replica, Request, Seen, Settings, Write,
-};
-use rumormill_core::rand::SeedableRng;
-use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
-use rumormill_core::{
+use rumormill_contract::rand::SeedableRng;
+use rumormill_contract::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_contract::{
     Context, Effects, Event, FromRng, Neighborhood, Node, Pending, Protocol, Route, Ticks, Wiring,
 };
-use rumormill_models::ModelPeer;
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::map::{
+    Comparison, Dot, Entry, Map, Notice, Replica, Request, Seen, Settings, Write,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::framework::recast;

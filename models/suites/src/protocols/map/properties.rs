@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::map::Replica;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::{Local, Snapshot};
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::{Local, Snapshot};
+use rumormill_protocols::protocols::map::Replica;
 
 use super::host::{Host, Version};
 

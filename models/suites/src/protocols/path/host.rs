@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
 use bytes::Bytes;
-use rumormill_core::{Never, Peer, Protocol, Ticks};
-use rumormill_models::ModelPeer;
+use rumormill_contract::{Never, Peer, Protocol, Ticks};
+use rumormill_engine::ModelPeer;
 use serde::{Deserialize, Serialize};
 
 use crate::framework::recast;
@@ -105,7 +105,7 @@ macro_rules! host {
 
             use super::*;
 
-            type Context<'a> = rumormill_core::Context<'a, ModelPeer, Host>;
+            type Context<'a> = rumormill_contract::Context<'a, ModelPeer, Host>;
 
             #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
             pub(in crate::protocols::path) struct Host {
@@ -327,7 +327,7 @@ macro_rules! host {
     };
 }
 
-host!(real, rumormill_core::unstable::path);
+host!(real, rumormill_protocols::protocols::path);
 host!(seeded, crate::bugs::path);
 
 impl real::Host {

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rumormill_core::Protocol;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
-use rumormill_models::world::Snapshot;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_engine::world::Snapshot;
 
 use super::Real;
 use super::host::{Entry, Kind};

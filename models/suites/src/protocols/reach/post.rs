@@ -4,7 +4,7 @@
 //! A message may carry an *acknowledgement key*, a number that receivers must quote to acknowledge
 //! it. This layer only passes the key on.
 
-use rumormill_core::{Context, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_contract::{Context, Peer, Protocol, Ticks, wire_by_serde};
 use serde::{Deserialize, Serialize};
 
 /// The range of sequence numbers that a node has received from the sender.

@@ -3,13 +3,13 @@
 use std::num::{NonZeroU16, NonZeroU32};
 
 use bytes::Bytes;
-use rumormill_core::Ticks;
-use rumormill_core::protocols::{
+use rumormill_contract::Ticks;
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::{
     adoption, averaging, cyclon, neighbor_management, random_walk, sample_and_collide, search,
     system_size,
 };
-use rumormill_core::stacks::{overlay, size_estimator};
-use rumormill_models::ModelPeer;
+use rumormill_protocols::stacks::{overlay, size_estimator};
 use serde::{Deserialize, Serialize};
 
 pub(super) const DELIVERED: &str = "every node delivers the broadcast, whichever layer brings it";

@@ -4,13 +4,13 @@
 //! set the value that the node contributes to a cluster-wide aggregate. Node 1 makes all requests.
 //! A *goal* is a condition that must eventually hold as a result.
 
-use rumormill_core::protocols::membership::{Membership, Profile, Settings};
-use rumormill_core::stacks::provider::Provider;
-use rumormill_core::stacks::standard::Request;
-use rumormill_core::{Node, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::PropertyKind;
-use rumormill_models::world::{Local, Scheduler, Setting, Snapshot};
+use rumormill_contract::{Node, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::world::{Local, Scheduler, Setting, Snapshot};
+use rumormill_protocols::protocols::membership::{Membership, Profile, Settings};
+use rumormill_protocols::stacks::provider::Provider;
+use rumormill_protocols::stacks::standard::Request;
 
 use super::{Caller, Claim, Known, Machine, Seeded, machine, over_overlay, setting};
 use crate::Suite;

@@ -1,9 +1,9 @@
 //! Suites for batches of topic messages, and for a publisher that can retransmit.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::Overflow;
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Fault;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Fault;
+use rumormill_protocols::protocols::topics::Overflow;
 
 use super::properties::{ACCOUNTED, IN_ORDER, LOSSLESS, TRUTHFUL};
 use super::user::{Machine, Step};

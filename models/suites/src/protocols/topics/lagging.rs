@@ -2,10 +2,10 @@
 //! amount, the *allowance*. Beyond that it must wait, unless it chooses to drop messages or the
 //! subscription keeps only the latest ones.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::Settings;
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Fault;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Fault;
+use rumormill_protocols::protocols::topics::Settings;
 
 use super::properties::{
     ACCOUNTED, AHEAD, BOUNDED, IN_ORDER, LOSSLESS, PATIENT, SERVED, TRUTHFUL, UNHELD,

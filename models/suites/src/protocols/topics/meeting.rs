@@ -1,8 +1,8 @@
 //! Suites in which the two nodes start as strangers, and each learns of the other at its own time.
 
-use rumormill_core::{Neighborhood, Protocol};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Fault, Scheduler};
+use rumormill_contract::{Neighborhood, Protocol};
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Fault, Scheduler};
 
 use super::properties::{DOUBTED, REPORTED, UNALARMED};
 use super::user::{Machine, Step};

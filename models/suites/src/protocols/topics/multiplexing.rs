@@ -1,9 +1,9 @@
 //! Suites for batches that mix the messages of several topics.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::{Overflow, Settings};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Fault;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Fault;
+use rumormill_protocols::protocols::topics::{Overflow, Settings};
 
 use super::properties::{ACCOUNTED, IN_ORDER, LOSSLESS, PRIVATE, READABLE};
 use super::relays::two_subscribers;

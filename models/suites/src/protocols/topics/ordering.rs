@@ -1,8 +1,8 @@
 //! Suites for the order in which one subscription gets the messages of several topics.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::Overflow;
-use rumormill_models::ModelPeer;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::topics::Overflow;
 
 use super::properties::{ACROSS_TOPICS, IN_ORDER, LOSSLESS, PRIVATE};
 use super::relays::{LEAF, two_subscribers};

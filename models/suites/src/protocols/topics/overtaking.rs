@@ -1,9 +1,9 @@
 //! Suites in which a publisher also sends control messages, which the transport lets overtake its
 //! publications, `ASK` and `LOST`. The model reorders all messages, so it includes these orders.
 
-use rumormill_core::Protocol;
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Fault;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Fault;
 
 use super::properties::{ACCOUNTED, ANNOUNCED, IN_ORDER, MUTUAL};
 use super::user::{Machine, Step};

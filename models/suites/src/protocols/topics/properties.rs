@@ -7,13 +7,12 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::Protocol;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::topics::unstable::Batch;
-use rumormill_core::protocols::topics::{Message, Request};
-use rumormill_core::subject::Subject;
-use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Property, PropertyKind};
+use rumormill_contract::Protocol;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::subject::Subject;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::{Property, PropertyKind};
+use rumormill_protocols::protocols::topics::{Batch, Message, Request};
 
 use super::user::{Subscription, User};
 use super::{PUBLISHER, SUBSCRIBER};

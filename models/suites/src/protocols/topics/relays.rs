@@ -1,9 +1,9 @@
 //! Suites for relayed topic messages. Node 0 publishes, and node 1 forwards to node 2.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::Settings;
-use rumormill_models::ModelPeer;
-use rumormill_models::world::{Fault, Scheduler, Setting, group};
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::{Fault, Scheduler, Setting, group};
+use rumormill_protocols::protocols::topics::Settings;
 
 use super::properties::{
     ACROSS_TOPICS, HANDED_OVER, IN_ORDER, LOSSLESS, PRIVATE, SERVED, TRUTHFUL, properties,

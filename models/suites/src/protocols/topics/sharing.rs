@@ -1,9 +1,9 @@
 //! Suites for subscribers that share a publisher, or the memory of a node.
 
-use rumormill_core::Protocol;
-use rumormill_core::protocols::topics::{Overflow, Settings};
-use rumormill_models::ModelPeer;
-use rumormill_models::world::Scheduler;
+use rumormill_contract::Protocol;
+use rumormill_engine::ModelPeer;
+use rumormill_engine::world::Scheduler;
+use rumormill_protocols::protocols::topics::{Overflow, Settings};
 
 use super::properties::{AHEAD_OF_ONE, AHEAD_OF_READER, EMPTIED, IN_ORDER, LOSSLESS, PAUSED};
 use super::relays::two_subscribers;

@@ -5,15 +5,14 @@
 
 use std::mem;
 
-use rumormill_core::Change;
-use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::topics::unstable::{Batch, BatchBuilder, Deliveries};
-use rumormill_core::protocols::topics::{
-    Delivery, Notice, Overflow, Request, SubscriptionId, Topics,
+use rumormill_contract::Change;
+use rumormill_contract::bytes::Bytes;
+use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_engine::ModelPeer;
+use rumormill_protocols::protocols::fanout::{Rank, Zone};
+use rumormill_protocols::protocols::topics::{
+    Batch, BatchBuilder, Deliveries, Delivery, Notice, Overflow, Request, SubscriptionId, Topics,
 };
-use rumormill_core::subject::{Pattern, Subject};
-use rumormill_core::unstable::fanout::{Rank, Zone};
-use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
 use super::{PUBLISHER, SUBSCRIBER};

@@ -5,13 +5,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::cluster::Config;
-use rumormill_core::protocols::membership::{self, Cause, Membership, Message, Notice, Profile};
-use rumormill_core::unstable::roll_call::{self, Request, RollCall, Settings};
-use rumormill_core::wire::{Label, decode_frame, encode_addressee, encode_message, encode_sender};
-use rumormill_core::{
+use rumormill_contract::wire::{
+    Label, decode_frame, encode_addressee, encode_message, encode_sender,
+};
+use rumormill_contract::{
     Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, SocketPeer, Ticks,
 };
+use rumormill_core::cluster::Config;
+use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_protocols::protocols::membership::{
+    self, Cause, Membership, Message, Notice, Profile,
+};
+use rumormill_protocols::protocols::roll_call::{self, Request, RollCall, Settings};
 
 use super::{address, node_at};
 use crate::network::{Death, Detector, Outputs, Packet};

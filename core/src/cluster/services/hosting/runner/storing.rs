@@ -7,9 +7,10 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use rumormill_contract::record::{Comparison, check_size, size};
+
 use super::Runner;
 use crate::cluster::context::Cx;
-use crate::cluster::hosting::record::{Comparison, check_size, size};
 use crate::cluster::hosting::{Problem, ProtocolError};
 
 /// The quota charge for an unchanged state is divided by this number if the state was only compared

@@ -3,13 +3,14 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::currency::Request;
+
 use super::CurrencyDriver;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::Machine;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Member, Warning};
-use crate::protocols::currency::Request;
 
 /// The longest wait. A replica may never catch up if others keep writing faster than it fetches.
 const LONGEST: Duration = Duration::from_secs(3600);

@@ -1,9 +1,10 @@
 //! Tells the currency protocol when the node is cut off, and when it is connected again.
 
+use rumormill_contract::{Event, SocketPeer};
+use rumormill_protocols::protocols::currency::Request;
+
 use super::CurrencyDriver;
 use crate::cluster::lifecycle::{LifecycleView, Severity};
-use crate::protocols::currency::Request;
-use crate::{Event, SocketPeer};
 
 impl CurrencyDriver {
     /// Reports the state of an outage. Call this after each change, and once per probe interval.

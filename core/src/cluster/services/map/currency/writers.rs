@@ -5,12 +5,13 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
+use rumormill_protocols::protocols::currency::Request;
+use rumormill_protocols::protocols::map::Entry;
+
 use super::CurrencyDriver;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::writing::polling::is_busy;
 use crate::cluster::view::NodeView;
-use crate::protocols::currency::Request;
-use crate::protocols::map::Entry;
 
 #[derive(Default)]
 pub(crate) struct Arrivals {

@@ -12,12 +12,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::{Peer, SocketPeer};
+use rumormill_protocols::protocols::map::{Entry, Replica};
 
 use super::key;
 use crate::cluster::services::map::Write;
 use crate::cluster::view::NodeView;
-use crate::protocols::map::{Entry, Replica};
-use crate::{Peer, SocketPeer};
 
 #[derive(Default)]
 pub(crate) struct Owners {

@@ -7,12 +7,12 @@ use alloc::collections::BTreeMap;
 use core::mem;
 use core::time::Duration;
 
-use crate::SocketPeer;
-use crate::cluster::MAX_MEMBERS;
+use rumormill_contract::{MAX_MEMBERS, SocketPeer};
+use rumormill_protocols::protocols::map::Replica;
+
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::storage::Storage;
 use crate::cluster::view::NodeView;
-use crate::protocols::map::Replica;
 use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 
 /// The latest open acknowledgement request of each member.

@@ -23,13 +23,14 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::map::Entry;
+
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::services::map::reading::key;
 use crate::cluster::view::NodeView;
-use crate::protocols::map::Entry;
 use crate::transport::frame::{Receipt, WritesAck};
 
 /// The writer id that marks a clock message. Real ids are random 128-bit numbers.

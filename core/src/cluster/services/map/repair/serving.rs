@@ -7,10 +7,11 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_contract::util::budget;
+use rumormill_protocols::protocols::map::Query;
+
 use crate::cluster::context::Cx;
-use crate::protocols::map::Query;
-use crate::util::budget;
 
 /// The number of queries that a replica keeps in flight on a long link. The answers to half of them
 /// fill the send window of a path.

@@ -20,7 +20,8 @@
 
 use core::time::Duration;
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+
 use crate::cluster::context::Cx;
 
 /// The number of the map's periods in a slice. The first period may be almost over when the pass begins.

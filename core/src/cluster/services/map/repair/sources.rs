@@ -6,10 +6,11 @@
 
 use alloc::vec::Vec;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::currency::Currency;
+
 use super::slices::Slice;
-use crate::SocketPeer;
 use crate::cluster::view::NodeView;
-use crate::protocols::currency::Currency;
 
 /// The number of periods between the turns of two members of a zone.
 const TURN: u32 = 10;

@@ -22,11 +22,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use rumormill_protocols::protocols::map::{Entry, Interval, Replica};
 use serde::de::DeserializeOwned;
 
 use crate::cluster::lifecycle::StoredMembers;
 use crate::cluster::services::map::Item;
-use crate::protocols::map::{Entry, Interval, Replica};
 
 /// The version of the format of a stored map.
 pub const FORMAT: u32 = 1;

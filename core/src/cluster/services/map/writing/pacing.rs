@@ -9,13 +9,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::{iter, mem};
 
-use crate::SocketPeer;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::fanout::Route;
+
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::services::bottlenecks::Bottlenecks;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Metrics, Warning};
-use crate::protocols::fanout::Route;
 
 #[derive(Default)]
 pub(crate) struct Pacing {

@@ -1,7 +1,7 @@
 //! A busy writer of the map polls the members once per gossip interval.
 //!
 //! The poll tells a member which writes are due, so a replica that was left behind
-//! [learns so](crate::protocols::currency). The member's report tells the writer whether that member is
+//! [learns so](rumormill_protocols::protocols::currency). The member's report tells the writer whether that member is
 //! fit to relay. Both are plain datagrams, which do not wait behind the writes.
 //!
 //! ```text
@@ -21,13 +21,14 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::currency::{ReplicaState, Watermark};
+use rumormill_protocols::protocols::fanout::{LAG_PERIODS, Progress};
+use rumormill_protocols::protocols::map::Dot;
+
 use super::pacing::may_skip;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::view::NodeView;
-use crate::protocols::currency::{ReplicaState, Watermark};
-use crate::protocols::fanout::{LAG_PERIODS, Progress};
-use crate::protocols::map::Dot;
 use crate::transport::frame::{Extension, Frame};
 
 /// All members are polled after `1 / BUSY` of a batch has been written, which is 32 KiB by default.

@@ -12,12 +12,12 @@ use core::time::Duration;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::SliceRandom;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::fanout::{Progress, Route, saves_copies};
 
-use crate::SocketPeer;
 use crate::cluster::MemberState;
 use crate::cluster::services::fitness::Fitness;
 use crate::cluster::view::NodeView;
-use crate::protocols::fanout::{Progress, Route, saves_copies};
 
 /// How long a route is kept, in probe intervals. This is much longer than the slow start that
 /// congestion control needs after each change of relays.

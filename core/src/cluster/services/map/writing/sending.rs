@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::map::Message;
 
 use super::pacing::{is_sole_recipient, may_skip};
 use super::shedding::Shedding;
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::cluster::services::machine::Outlet;
-use crate::protocols::map::Message;
 use crate::transport::frame::{Extension, Frame};
 use crate::transport::path::{Bulk, Class};
 

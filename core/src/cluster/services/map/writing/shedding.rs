@@ -18,8 +18,9 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
+use rumormill_contract::SocketPeer;
+
 use super::pacing::{Pacing, may_skip};
-use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::transport::path::Class;
 
