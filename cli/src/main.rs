@@ -31,7 +31,7 @@ use clap::{CommandFactory, Parser};
 /// out, and a message or a write may still spread, or a member is silent. On Ctrl-C, subcommands that serve until they
 /// are stopped, such as `run`, exit with 0; the others are interrupted like any program.
 #[derive(Parser)]
-#[command(version)]
+#[command(name = "rumormill", version)]
 struct Arguments {
     #[command(subcommand)]
     command: command::Command,
