@@ -213,14 +213,17 @@ fn every_example_is_in_its_index() {
 }
 
 #[test]
-fn the_index_of_benchmarks_says_of_each_whether_it_uses_criterion() {
+fn every_benchmark_is_in_its_index_and_only_the_experiments_lack_criterion() {
     let index = fs::read_to_string(root().join("benches/README.md")).expect("a page");
-    for path in files(&root().join("benches/benches")) {
-        let name = path.file_stem().expect("a name").display();
-        let source = fs::read_to_string(&path).expect("a benchmark");
-        let criterion = if source.contains("criterion_main!") { "yes" } else { "no" };
-        let row = format!("| [`{name}`](benches/{name}.rs) | {criterion} |");
-        assert!(index.contains(&row), "benches/README.md needs a row that begins with {row}");
+    for (folder, uses_criterion) in [("benches", true), ("experiments", false)] {
+        for path in files(&root().join("benches").join(folder)) {
+            let name = path.file_stem().expect("a name").display();
+            let source = fs::read_to_string(&path).expect("a benchmark");
+            let is_in_place = source.contains("criterion_main!") == uses_criterion;
+            assert!(is_in_place, "{name} does not belong in benches/{folder}");
+            let row = format!("| [`{name}`]({folder}/{name}.rs) |");
+            assert!(index.contains(&row), "benches/README.md needs a row that begins with {row}");
+        }
     }
 }
 

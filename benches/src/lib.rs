@@ -1,26 +1,14 @@
 //! Benchmark fixtures: protocols in their steady state, and their input.
 //!
-//! The benchmarks themselves are in `benches/`. `peers/`, a separate workspace, compares the same
-//! protocols with those of other crates.
+//! The criterion benchmarks are in `benches/`, and the programs that print their own figures are in
+//! `experiments/`. `peers/`, a separate workspace, compares the same protocols with those of other crates.
 #![forbid(unsafe_code)]
 
-extern crate alloc;
-
-pub mod announcing;
 mod arrivals;
-#[path = "../../core/src/transport/path/tests/cubic.rs"]
-mod cubic;
-pub mod grid;
 mod identity;
-pub mod idle;
-pub mod load;
 mod machines;
 mod relay;
-pub mod shapes;
 mod station;
-pub mod steady;
-pub mod testbed;
-pub mod workloads;
 
 pub use arrivals::Arrivals;
 pub use identity::Identity;

@@ -1,4 +1,4 @@
-//! Subscribers that fall behind. Subscribers on slow links are tested in `rumormill-benches`.
+//! Subscribers that fall behind. Subscribers on slow links are tested in `rumormill-testbed`.
 
 use rumormill_tokio::cluster::topics::Overflow;
 

@@ -1,5 +1,5 @@
-//! A model of TCP CUBIC (RFC 9438) with ideal loss recovery, as a competitor for paths. The benchmarks
-//! include this file, too.
+//! A model of TCP CUBIC (RFC 9438) with ideal loss recovery, as a competitor for paths. The testbed
+//! includes this file, too.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;

@@ -3,11 +3,11 @@
 use std::iter;
 use std::time::Duration;
 
-use rumormill_benches::testbed::Testbed;
 use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::topics::Delivery;
 use rumormill_core::cluster::{Config, Endpoint, Recipients};
+use rumormill_testbed::Testbed;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

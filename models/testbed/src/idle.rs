@@ -6,12 +6,10 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::{Config, Endpoint, Output};
 
-use crate::Identity;
-use crate::testbed::{Input, Testbed};
+use crate::testbed::{Input, Testbed, id};
 
 /// The time for a node to join, and for the transport paths used in joining to become idle.
 const SETTLING: Duration = Duration::from_secs(40);
@@ -55,7 +53,7 @@ impl Recording {
             testbed.run_for(Duration::from_millis(2));
         }
         let started = testbed.now();
-        testbed.add(start(size, usage, started));
+        testbed.add(start(last, usage, started));
         let [settling, idle] = [SETTLING, IDLE].map(|time| testbed.capture(last, time));
         let node = testbed.endpoint(last);
         assert!(node.members().len() == size && testbed.has_converged());
@@ -65,7 +63,7 @@ impl Recording {
     /// Creates a copy of the measured node, and replays its input up to the start of the idle time.
     #[must_use]
     pub fn settled(&self) -> Endpoint {
-        let mut node = start(self.size, self.usage, self.started);
+        let mut node = start(self.size - 1, self.usage, self.started);
         replay(&mut node, &[(self.started, None)]);
         replay(&mut node, &self.settling);
         node
@@ -81,17 +79,16 @@ impl Recording {
     }
 }
 
-fn start(number: usize, usage: Usage, now: Duration) -> Endpoint {
-    let mut builder = Endpoint::builder().seeds([SocketPeer::numbered(1).address()]);
+fn start(node: usize, usage: Usage, now: Duration) -> Endpoint {
+    let mut builder = Endpoint::builder().seeds([id(0).address()]);
     if usage == Usage::Services {
         builder = builder.storage(Snapshot::default());
     }
-    let id = SocketPeer::numbered(number as u32);
-    let mut node = builder.start(id, &[7; 32], now).expect("the defaults are valid");
+    let mut endpoint = builder.start(id(node), &[7; 32], now).expect("the defaults are valid");
     if usage == Usage::Services {
-        node.subscribe(now, "orders.*").expect("the pattern is valid");
+        endpoint.subscribe(now, "orders.*").expect("the pattern is valid");
     }
-    node
+    endpoint
 }
 
 fn replay(node: &mut Endpoint, inputs: &[Input]) {

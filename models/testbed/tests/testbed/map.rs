@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_benches::testbed::Testbed;
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::map::Write;
+use rumormill_testbed::Testbed;
 
 const VALUE: usize = 100;
 

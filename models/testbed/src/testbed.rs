@@ -10,17 +10,16 @@ use std::time::Duration;
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_contract::SocketPeer;
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::reach::Outcome;
 use rumormill_contract::wire::{Label, decode_frame};
+use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
 use rumormill_core::cluster::reachability::Reachability;
 use rumormill_core::cluster::{Config, Endpoint, Event, Requirement, Warning, topics};
 use rumormill_protocols::stacks::standard;
 
-use crate::Identity;
 use crate::cubic::Fate;
 
 /// The headers of IPv4 and UDP.
@@ -204,8 +203,11 @@ enum Due {
     Datagram(SocketAddr, Vec<u8>),
 }
 
-fn id(node: usize) -> SocketPeer {
-    SocketPeer::numbered(node as u32 + 1)
+/// The identity of a node. Its epoch is a realistic timestamp.
+#[must_use]
+pub fn id(node: usize) -> SocketPeer {
+    let [_, a, b, c] = (node as u32 + 1).to_be_bytes();
+    SocketPeer::new(([10, a, b, c], 7000).into(), Epoch(1_700_000_000_000))
 }
 
 fn node_at(address: SocketAddr) -> usize {
@@ -267,8 +269,7 @@ impl Testbed {
         self.add(builder.start(id(node), &entropy, self.now).expect("the settings are valid"));
     }
 
-    /// Adds a node that the caller has started. Its [identity](Identity) must have the number
-    /// `n + 1`, where `n` is the number of nodes so far.
+    /// Adds a node that the caller has started. It must have the [`id`] of the next node.
     pub fn add(&mut self, endpoint: Endpoint) {
         self.nodes.push(Node {
             endpoint,

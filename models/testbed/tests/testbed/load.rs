@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rumormill_benches::load::{LENGTH, Service, Transfer, zoned};
-use rumormill_benches::testbed::Testbed;
-use rumormill_benches::workloads::{LOCAL, message};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Config, Recipients};
+use rumormill_testbed::Testbed;
+use rumormill_testbed::load::{LENGTH, Service, Transfer, zoned};
+use rumormill_testbed::workloads::{LOCAL, message};
 
 const SIZE: usize = 24;
 

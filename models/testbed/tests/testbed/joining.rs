@@ -2,19 +2,16 @@
 
 use std::time::Duration;
 
-use rumormill_benches::Identity;
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::LOCAL;
-use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::{Config, Endpoint, ForwardSecrecy};
 use rumormill_protocols::keys::{Key, KeyRing};
+use rumormill_testbed::workloads::LOCAL;
+use rumormill_testbed::{Bottleneck, Impairment, Testbed, id};
 
 const SEED: usize = 0;
 
 const GIGABIT: Bottleneck = Bottleneck { rate: 1e9, queue: Duration::from_millis(50) };
 
 fn start(testbed: &mut Testbed, node: usize) {
-    let id = |node: usize| SocketPeer::numbered(node as u32 + 1);
     let mut config = Config::default();
     config.name = format!("node-{node}");
     // A key exchange for each pair of nodes would triple the time that the simulation takes.

@@ -3,7 +3,7 @@
 //! An argument selects the rows whose name contains it. The rows with 1,000 nodes take minutes and
 //! gigabytes, and run only if the argument contains `large`.
 
-use rumormill_benches::load::{Service, Transfer, zoned};
+use rumormill_testbed::load::{Service, Transfer, zoned};
 
 fn main() {
     let filter = std::env::args().skip(1).find(|it| !it.starts_with('-')).unwrap_or_default();

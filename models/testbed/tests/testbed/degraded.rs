@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use rumormill_benches::testbed::{Bottleneck, Testbed};
-use rumormill_benches::workloads::{finish, local, send};
 use rumormill_core::cluster::MemberState;
 use rumormill_core::cluster::map::Write;
+use rumormill_testbed::workloads::{finish, local, send};
+use rumormill_testbed::{Bottleneck, Testbed};
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use rumormill_benches::testbed::{Bottleneck, Testbed};
-use rumormill_benches::workloads::{finish, local, saturate, send};
+use rumormill_testbed::workloads::{finish, local, saturate, send};
+use rumormill_testbed::{Bottleneck, Testbed};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

@@ -4,12 +4,12 @@
 use std::iter;
 use std::time::Duration;
 
-use rumormill_benches::shapes::Shape;
-use rumormill_benches::testbed::{Bottleneck, Testbed};
-use rumormill_benches::workloads::{finish, message};
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
+use rumormill_testbed::shapes::Shape;
+use rumormill_testbed::workloads::{finish, message};
+use rumormill_testbed::{Bottleneck, Testbed};
 
 const MS: Duration = Duration::from_millis(1);
 const LENGTH: usize = 10_000;

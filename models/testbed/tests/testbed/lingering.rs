@@ -4,12 +4,12 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rumormill_benches::announcing::{Announcers, Figures, Service, lingering};
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::{LOCAL, finish, message};
 use rumormill_core::cluster::endpoint::mechanisms::used_by;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Config, Requirement};
+use rumormill_testbed::announcing::{Announcers, Figures, Service, lingering};
+use rumormill_testbed::workloads::{LOCAL, finish, message};
+use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
 //! The rates on untidy links, in simulated time: the same figures on every machine.
 
-use rumormill_benches::shapes::{Rates, Shape};
+use rumormill_testbed::shapes::{Rates, Shape};
 
 const SEEDS: [u64; 5] = [1, 2, 3, 4, 5];
 

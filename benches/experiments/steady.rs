@@ -5,10 +5,10 @@
 
 use std::{env, fs, io};
 
-use rumormill_benches::load::Service;
-use rumormill_benches::steady::{Case, Fault};
 use rumormill_core::cluster::Config;
 use rumormill_engine::plot::{Axis, DataPoint, Plot, Series, Shape};
+use rumormill_testbed::load::Service;
+use rumormill_testbed::steady::{Case, Fault};
 
 const PLOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/steady.svg");
 

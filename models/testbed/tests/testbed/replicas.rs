@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use rumormill_benches::load::zoned;
-use rumormill_benches::steady::Fault;
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::{LOCAL, local, message};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Config, Stale, Warning};
+use rumormill_testbed::load::zoned;
+use rumormill_testbed::steady::Fault;
+use rumormill_testbed::workloads::{LOCAL, local, message};
+use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const KEYS: u64 = 300;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use rumormill_benches::load::Service;
-use rumormill_benches::steady::{Case, Fault, Figures};
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_testbed::load::Service;
+use rumormill_testbed::steady::{Case, Fault, Figures};
 
 /// Buffers that a stream of half a minute fills twice.
 fn small() -> Config {

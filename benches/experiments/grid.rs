@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use rumormill_benches::grid::{Patterns, Stream};
-use rumormill_benches::load::zoned;
+use rumormill_testbed::grid::{Patterns, Stream};
+use rumormill_testbed::load::zoned;
 
 /// The length of the messages, their rate, and their number.
 const LOADS: [(usize, Option<u32>, usize); 9] = [

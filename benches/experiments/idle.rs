@@ -5,7 +5,7 @@
 use std::env;
 use std::time::{Duration, Instant};
 
-use rumormill_benches::idle::{IDLE, Recording, Usage};
+use rumormill_testbed::idle::{IDLE, Recording, Usage};
 
 const REPLAYS: usize = 20;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use rumormill_benches::testbed::{Bottleneck, Testbed};
-use rumormill_benches::workloads::{LOCAL, finish, local, message, saturate, send};
 use rumormill_core::cluster::{Config, Warning};
+use rumormill_testbed::workloads::{LOCAL, finish, local, message, saturate, send};
+use rumormill_testbed::{Bottleneck, Testbed};
 
 const MEBIBYTE: usize = 1 << 20;
 const AT_ONCE: Duration = Duration::ZERO;

@@ -1,4 +1,4 @@
-//! Regression tests of complete nodes under load, on the simulated links of the benchmarks.
+//! Regression tests of complete nodes under load, on simulated links.
 //!
 //! The tests are one program, so that the optimised code that they share is compiled once.
 

@@ -5,7 +5,7 @@
 use std::env;
 use std::time::Duration;
 
-use rumormill_benches::announcing::{Announcers, Service};
+use rumormill_testbed::announcing::{Announcers, Service};
 
 const WINDOW: Duration = Duration::from_secs(30);
 

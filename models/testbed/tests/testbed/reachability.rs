@@ -7,12 +7,12 @@ use std::time::Duration;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::seq::index::sample;
 use rand::{RngExt, SeedableRng};
-use rumormill_benches::load::zoned;
-use rumormill_benches::testbed::Testbed;
-use rumormill_benches::workloads::{LOCAL, local};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::reachability::{Reachability, Untested};
 use rumormill_core::cluster::{Config, OverlayConfig, ServiceError};
+use rumormill_testbed::Testbed;
+use rumormill_testbed::load::zoned;
+use rumormill_testbed::workloads::{LOCAL, local};
 
 const SECOND: Duration = Duration::from_secs(1);
 

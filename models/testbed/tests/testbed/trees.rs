@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use rumormill_benches::load::{Load, Service, Transfer, zoned};
-use rumormill_benches::steady::Fault;
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::{finish, local, send};
 use rumormill_core::cluster::Config;
+use rumormill_testbed::load::{Load, Service, Transfer, zoned};
+use rumormill_testbed::steady::Fault;
+use rumormill_testbed::workloads::{finish, local, send};
+use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SIZE: usize = 24;
 

@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use rumormill_benches::load::zoned;
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::LOCAL;
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Config, Endpoint};
+use rumormill_testbed::load::zoned;
+use rumormill_testbed::workloads::LOCAL;
+use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const STEP: Duration = millis(10);
 

@@ -1,7 +1,7 @@
 //! Tests that the work of an idle node does not grow with its cluster. Allocated bytes serve as a
 //! deterministic measure of that work.
 
-use rumormill_benches::idle::{Recording, Usage};
+use rumormill_testbed::idle::{Recording, Usage};
 
 #[test]
 fn an_idle_node_copies_nothing_for_each_member() {

@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use rumormill_benches::testbed::{Bottleneck, Impairment, Testbed};
-use rumormill_benches::workloads::{local, message};
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::{Config, Endpoint, Stale};
+use rumormill_testbed::workloads::{local, message};
+use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(50);

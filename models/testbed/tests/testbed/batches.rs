@@ -3,12 +3,12 @@
 use std::iter;
 use std::time::Duration;
 
-use rumormill_benches::grid::{Figures, Patterns, Stream};
-use rumormill_benches::load::zoned;
-use rumormill_benches::testbed::Testbed;
-use rumormill_benches::workloads::LOCAL;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_core::cluster::{Config, Requirement, ServiceError};
+use rumormill_testbed::Testbed;
+use rumormill_testbed::grid::{Figures, Patterns, Stream};
+use rumormill_testbed::load::zoned;
+use rumormill_testbed::workloads::LOCAL;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
