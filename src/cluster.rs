@@ -3,6 +3,7 @@
 //!
 //! [`Endpoint`] is the node without I/O. With the feature `node`, `Cluster` runs it on tokio or on any other executor,
 //! over UDP, TCP or an in-memory network. `Cluster` adds only I/O: sockets, DNS, the key file and the data directory.
+//! Tests can run endpoints on a simulated [`network`].
 //!
 //! ```no_run
 //! use rumormill::cluster::{Cluster, Event, Recipients};
@@ -47,3 +48,12 @@ pub use rumormill_tokio::cluster::{
 pub use rumormill_tokio::cluster::{
     gauges, hosting, map, placement, queries, reachability, topics,
 };
+
+/// A simulated network of [`Endpoint`]s, for tests without sockets, threads or a clock.
+///
+/// Start with [`Network`](network::Network). The manual's page `docs/embedding.md` has an example.
+pub mod network {
+    pub use rumormill_core::cluster::network::{
+        Bottleneck, Conditions, Datagram, Impairment, Network, Traffic,
+    };
+}

@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use rumormill_core::cluster::network::Bottleneck;
+use rumormill_testbed::Testbed;
 use rumormill_testbed::workloads::{finish, local, saturate, send};
-use rumormill_testbed::{Bottleneck, Testbed};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
@@ -24,7 +25,7 @@ fn latency(size: usize, fault: impl FnOnce(&mut Testbed)) -> String {
     finish(&mut testbed);
     let record = &mut testbed.record;
     let [median, p99, slowest] = [0.5, 0.99, 1.0].map(|share| record.latency(share));
-    let cost = record.datagrams as f64 / record.delivered as f64;
+    let cost = testbed.network.traffic.datagrams as f64 / record.delivered as f64;
     format!(
         "median {median:.0?}, p99 {p99:.0?}, slowest {slowest:.0?}; {} missed; {cost:.1} datagrams for each delivery",
         record.missed
@@ -32,12 +33,12 @@ fn latency(size: usize, fault: impl FnOnce(&mut Testbed)) -> String {
 }
 
 fn link(senders: usize, megabits: f64, round_trip: Duration, queue: Duration) -> String {
-    let (testbed, rates) =
-        saturate(senders, Bottleneck { rate: megabits * 1e6, queue }, round_trip);
+    let (testbed, rates) = saturate(senders, Bottleneck::new(megabits * 1e6, queue), round_trip);
     let [sum, least, most] = [|a, b| a + b, f64::min, f64::max].map(|join: fn(f64, f64) -> f64| {
         rates.iter().copied().reduce(join).unwrap_or_default() / 1e6
     });
-    let dropped = 100.0 * testbed.record.dropped as f64 / testbed.record.offered as f64;
+    let dropped =
+        100.0 * testbed.network.traffic.dropped as f64 / testbed.network.traffic.offered as f64;
     format!(
         "{sum:.2} Mbit/s, {least:.2} to {most:.2} for each sender; {dropped:.1} % of the packets dropped"
     )
@@ -45,7 +46,11 @@ fn link(senders: usize, megabits: f64, round_trip: Duration, queue: Duration) ->
 
 fn transfer(delay: Duration, jitter: Duration, loss: f64) -> String {
     let mut testbed = local(10, 1);
-    (testbed.network.delay, testbed.network.jitter, testbed.network.loss) = (delay, jitter, loss);
+    (
+        testbed.network.conditions.delay,
+        testbed.network.conditions.jitter,
+        testbed.network.conditions.loss,
+    ) = (delay, jitter, loss);
     send(&mut testbed, 0..1, 1, 1 << 20, Duration::ZERO);
     finish(&mut testbed);
     format!("{:.2?}", testbed.record.latency(1.0))
@@ -56,7 +61,7 @@ fn main() {
         ("300 members", &|| latency(300, |_| ())),
         ("300 members, three leave", &|| latency(300, |it| (1..4).for_each(|node| it.leave(node)))),
         ("300 members, one crashes", &|| latency(300, |it| it.crash(1))),
-        ("300 members, 1 % loss", &|| latency(300, |it| it.network.loss = 0.01)),
+        ("300 members, 1 % loss", &|| latency(300, |it| it.network.conditions.loss = 0.01)),
         ("large: 1,000 members, one crashes", &|| latency(1000, |it| it.crash(1))),
         ("link of 5 Mbit/s, round trip 200 ms, queue 1 s", &|| link(1, 5.0, ms(200), ms(1000))),
         ("link of 5 Mbit/s, round trip 200 ms, queue 100 ms", &|| link(1, 5.0, ms(200), ms(100))),

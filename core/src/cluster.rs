@@ -4,6 +4,7 @@
 //! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`], [`gauges`] and [`placement`], over
 //! the same sessions as a [`Driver`](rumormill_protocols::driver::Driver). A [`Config`] configures it, and
 //! it reports flat [`Event`]s. It can [host](hosting) protocols of the application, too.
+//! Tests run endpoints on a simulated [`network`].
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
 //! a change to the types that applications name.
@@ -24,6 +25,7 @@ pub mod event;
 mod lifecycle;
 mod member;
 mod metrics;
+pub mod network;
 mod release;
 mod requirement;
 mod roll_call;

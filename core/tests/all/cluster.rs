@@ -10,12 +10,15 @@ mod mail;
 mod memory;
 mod misuse;
 mod mtu;
+mod network;
 mod order;
 mod output;
 mod pauses;
 mod pools;
 mod runs;
 mod subscriptions;
+mod translation;
+mod virtual_seeds;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -24,6 +27,7 @@ use proptest::prelude::*;
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{
     Config, Endpoint, EndpointBuilder, Event, MAX_MESSAGE, OverlayConfig, Preset, Warning,
 };
@@ -32,50 +36,64 @@ use crate::counting::allocations;
 
 const MS: Duration = Duration::from_millis(1);
 
+const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+fn config(change: impl FnOnce(&mut Config)) -> Config {
+    let mut config = Config::default();
+    change(&mut config);
+    config
+}
+
 fn address(index: usize) -> SocketAddr {
     ([192, 0, 2, 1], index as u16 + 1).into()
 }
 
 /// Nodes that have joined the first one, on a network without delay.
-struct Nodes {
-    all: Vec<Endpoint>,
-    now: Duration,
-    datagram: Vec<u8>,
-    /// The nodes that neither send nor receive.
-    cut_off: Vec<usize>,
-    /// A sender, and a receiver that its datagrams do not reach.
-    broken_link: Option<(usize, usize)>,
-    /// The nodes that do not run. Datagrams to them are lost.
-    suspended: Vec<usize>,
-    /// The nodes below this index are partitioned from the others.
-    split: usize,
+fn joined(count: usize, config: &Config) -> Network {
+    let mut nodes = Network::new(0);
+    for index in 0..count {
+        let builder = Endpoint::builder().config(config.clone()).seeds([address(0)]);
+        let id = SocketPeer::new(address(index), Epoch(1));
+        let endpoint = builder.start(id, &[index as u8; 32], Duration::ZERO);
+        nodes.endpoints.push(endpoint.expect("valid settings"));
+    }
+    nodes.wait(3000 * MS);
+    nodes
 }
 
-impl Nodes {
-    fn new(count: usize, config: &Config) -> Self {
-        let start = |index| {
-            let builder = Endpoint::builder().config(config.clone()).seeds([address(0)]);
-            let id = SocketPeer::new(address(index), Epoch(1));
-            builder.start(id, &[index as u8; 32], Duration::ZERO).expect("valid settings")
-        };
-        let all = (0..count).map(start).collect();
-        let (now, datagram, cut_off, broken_link, suspended, split) = Default::default();
-        let mut nodes = Self { all, now, datagram, cut_off, broken_link, suspended, split };
-        nodes.wait(3000 * MS);
-        nodes
-    }
-
+/// What the tests do with a network. Time passes in steps of 10 ms.
+trait Nodes {
     /// Starts a further node, and returns its index.
+    fn add(&mut self, builder: EndpointBuilder) -> usize;
+
+    fn wait(&mut self, time: Duration);
+
+    fn until(&mut self, is_done: impl FnMut(&mut Self) -> bool);
+
+    /// Waits for the first event of a node from which `pick` takes something.
+    fn event<T>(&mut self, index: usize, pick: impl Fn(Event) -> Option<T>) -> T;
+
+    /// Takes the events of a node, and returns the warnings.
+    fn warnings(&mut self, index: usize) -> Vec<Warning>;
+
+    /// Takes the events of a node, and counts the messages.
+    fn read(&mut self, index: usize) -> u64;
+}
+
+impl Nodes for Network {
     fn add(&mut self, builder: EndpointBuilder) -> usize {
-        let index = self.all.len();
+        let index = self.endpoints.len();
         let id = SocketPeer::new(address(index), Epoch(self.now.as_millis() as u64));
         let builder = builder.seeds((index > 0).then(|| address(0)));
-        self.all.push(builder.start(id, &[index as u8; 32], self.now).expect("valid settings"));
+        self.endpoints
+            .push(builder.start(id, &[index as u8; 32], self.now).expect("valid settings"));
         index
     }
 
     fn wait(&mut self, time: Duration) {
-        (0..time.as_millis() / 10).for_each(|_| self.pass(10 * MS));
+        (0..time.as_millis() / 10).for_each(|_| self.step(10 * MS));
     }
 
     #[track_caller]
@@ -83,56 +101,26 @@ impl Nodes {
         let deadline = self.now + 60_000 * MS;
         while !is_done(self) {
             assert!(self.now < deadline, "it has not happened within a minute");
-            self.pass(10 * MS);
+            self.step(10 * MS);
         }
     }
 
-    /// Waits for the first event of a node from which `pick` takes something.
     fn event<T>(&mut self, index: usize, pick: impl Fn(Event) -> Option<T>) -> T {
         let mut found = None;
         self.until(|nodes| {
-            found = std::iter::from_fn(|| nodes.all[index].poll_event()).find_map(&pick);
+            found = std::iter::from_fn(|| nodes.endpoints[index].poll_event()).find_map(&pick);
             found.is_some()
         });
         found.expect("it has happened")
     }
 
-    /// Takes the events of a node, and returns the warnings.
     fn warnings(&mut self, index: usize) -> Vec<Warning> {
-        let events = std::iter::from_fn(|| self.all[index].poll_event());
+        let events = std::iter::from_fn(|| self.endpoints[index].poll_event());
         events.filter_map(|it| if let Event::Warning(it) = it { Some(it) } else { None }).collect()
     }
 
-    fn pass(&mut self, time: Duration) {
-        self.pass_losing(time, |_, _| false);
-    }
-
-    /// Advances the time, and delivers all datagrams except those for which `is_lost(sender,
-    /// receiver)` holds.
-    fn pass_losing(&mut self, time: Duration, mut is_lost: impl FnMut(usize, usize) -> bool) {
-        self.now += time;
-        for from in (0..self.all.len()).filter(|it| !self.suspended.contains(it)) {
-            self.all[from].handle_timeout(self.now);
-            while let Some(transmit) = self.all[from].poll_transmit(1) {
-                transmit.contents.clone_into(&mut self.datagram);
-                let to = usize::from(transmit.destination.port()) - 1;
-                let is_cut_off = self.cut_off.contains(&from)
-                    || self.cut_off.contains(&to)
-                    || (from < self.split) != (to < self.split);
-                if !is_cut_off
-                    && !self.suspended.contains(&to)
-                    && self.broken_link != Some((from, to))
-                    && !is_lost(from, to)
-                {
-                    self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
-                }
-            }
-        }
-    }
-
-    /// Takes the events of a node, and counts the messages.
     fn read(&mut self, index: usize) -> u64 {
-        let events = std::iter::from_fn(|| self.all[index].poll_event());
+        let events = std::iter::from_fn(|| self.endpoints[index].poll_event());
         events.filter(|event| matches!(event, Event::Message { .. })).count() as u64
     }
 }
@@ -143,19 +131,19 @@ fn segments_beyond_the_backlog_limit_are_discarded_and_fetched_again() {
     const MESSAGES: u64 = 160_000;
     let mut config = Config::default();
     config.max_datagram = 30_000;
-    let mut nodes = Nodes::new(2, &config);
+    let mut nodes = joined(2, &config);
     for _ in 0..MESSAGES {
-        nodes.all[0].broadcast(nodes.now, "").expect("the store has capacity");
+        nodes.endpoints[0].broadcast(nodes.now, "").expect("the store has capacity");
     }
-    (0..30).for_each(|_| nodes.pass(10 * MS));
-    let metrics = nodes.all[1].metrics();
+    (0..30).for_each(|_| nodes.step(10 * MS));
+    let metrics = nodes.endpoints[1].metrics();
     assert!(metrics.discarded_segments > 0 && metrics.delivered < MESSAGES, "{metrics:?}");
-    assert!(nodes.all[0].metrics().unconfirmed >= MESSAGES - metrics.delivered);
+    assert!(nodes.endpoints[0].metrics().unconfirmed >= MESSAGES - metrics.delivered);
 
     let mut read = nodes.read(1);
-    assert_eq!(nodes.all[1].poll_timeout(), Some(nodes.now), "it resumes at once");
+    assert_eq!(nodes.endpoints[1].poll_timeout(), Some(nodes.now), "it resumes at once");
     for _ in 0..300 {
-        nodes.pass(10 * MS);
+        nodes.step(10 * MS);
         read += nodes.read(1);
     }
     assert_eq!(read, MESSAGES);
@@ -163,11 +151,11 @@ fn segments_beyond_the_backlog_limit_are_discarded_and_fetched_again() {
 
 #[test]
 fn a_burst_of_short_messages_is_delivered_in_short_turns() {
-    let mut nodes = Nodes::new(2, &Config::default());
+    let mut nodes = joined(2, &Config::default());
     for _ in 0..50_000 {
-        nodes.all[0].broadcast(nodes.now, "y").expect("the store has capacity");
+        nodes.endpoints[0].broadcast(nodes.now, "y").expect("the store has capacity");
     }
-    let turns: Vec<_> = (0..100).map(|_| (nodes.pass(10 * MS), nodes.read(1)).1).collect();
+    let turns: Vec<_> = (0..100).map(|_| (nodes.step(10 * MS), nodes.read(1)).1).collect();
     assert!(turns.iter().all(|&read| read < 3000), "{turns:?}");
     assert_eq!(turns.iter().sum::<u64>(), 50_000);
 }
@@ -176,12 +164,14 @@ fn a_burst_of_short_messages_is_delivered_in_short_turns() {
 /// of a burst leave at once, each in a segment of its own.
 #[test]
 fn a_message_allocates_nothing() {
-    let mut nodes = Nodes::new(2, &Config::default());
+    let mut nodes = joined(2, &Config::default());
     let mut burst = || {
         for _ in 0..1000 {
-            nodes.all[0].broadcast(nodes.now, Bytes::from_static(b"12345678")).expect("capacity");
+            nodes.endpoints[0]
+                .broadcast(nodes.now, Bytes::from_static(b"12345678"))
+                .expect("capacity");
         }
-        (0..5).for_each(|_| nodes.pass(10 * MS));
+        (0..5).for_each(|_| nodes.step(10 * MS));
         nodes.read(1)
     };
     burst();
@@ -243,8 +233,8 @@ proptest! {
         (config.max_datagram, config.overlay) = (max_datagram, is_overlay.then(OverlayConfig::default));
         prop_assert_eq!(&serde_json::from_str::<Config>(&serde_json::to_string(&config)?)?, &config);
         if config.validate().is_ok() {
-            let mut nodes = Nodes::new(2, &config);
-            prop_assert_eq!(nodes.all[0].broadcast(nodes.now, vec![0; MAX_MESSAGE]), Ok(0));
+            let mut nodes = joined(2, &config);
+            prop_assert_eq!(nodes.endpoints[0].broadcast(nodes.now, vec![0; MAX_MESSAGE]), Ok(0));
         }
     }
 

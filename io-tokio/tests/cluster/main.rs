@@ -38,8 +38,6 @@ mod storage;
 mod support;
 mod tcp;
 mod topics;
-mod translation;
 mod turnover;
-mod virtual_seeds;
 mod writing;
 mod zones;

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::Bottleneck;
 
 use crate::load::{ZONES, zoned};
-use crate::testbed::{ANNOUNCEMENTS, Bottleneck, Delivery, Testbed};
+use crate::testbed::{ANNOUNCEMENTS, Delivery, Testbed};
 use crate::workloads::LOCAL;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -113,7 +114,7 @@ impl Announcers {
     pub fn new(service: Service, configs: Vec<Config>, delay: Duration, seed: u64) -> Self {
         let size = configs.len();
         let mut testbed = Testbed::of(configs, delay, seed);
-        testbed.network.uplink = Some(Bottleneck { rate: 1e9, queue: SECOND });
+        testbed.network.conditions.uplink = Some(Bottleneck::new(1e9, SECOND));
         for node in 0..size {
             testbed.observe(node);
             if service == Service::Topic {
@@ -146,11 +147,11 @@ impl Announcers {
         let start = self.testbed.now();
         let origins = self.run_for(time);
         let window = start..self.testbed.now();
-        let record = &self.testbed.record;
+        let traffic = &self.testbed.network.traffic;
         let node_seconds = self.size as f64 * time.as_secs_f64();
-        let datagrams = record.datagrams as f64 / node_seconds;
-        let bytes = record.bytes as f64 / node_seconds;
-        let crossing = record.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
+        let datagrams = traffic.datagrams as f64 / node_seconds;
+        let bytes = traffic.bytes as f64 / node_seconds;
+        let crossing = traffic.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
         let crossing: u64 = crossing.map(|(_, bytes)| bytes).sum();
         let crossings = crossing as f64 / (origins.len() * self.length * (ZONES - 1)) as f64;
         loop {

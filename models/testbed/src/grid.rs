@@ -125,7 +125,7 @@ impl Stream {
             let _learns = testbed.call(node, |it, now| it.publish(now, "other", ""));
         }
         testbed.run_for(Duration::from_secs(2));
-        testbed.network.uplink = Some(UPLINK);
+        testbed.network.conditions.uplink = Some(UPLINK);
         testbed.reset();
         testbed
     }

@@ -18,4 +18,4 @@ pub mod steady;
 mod testbed;
 pub mod workloads;
 
-pub use testbed::{ANNOUNCEMENTS, Bottleneck, Delivery, Impairment, Input, Record, Testbed, id};
+pub use testbed::{ANNOUNCEMENTS, Delivery, Input, Record, Testbed, id};

@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::Bottleneck;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 
-use crate::testbed::{Bottleneck, Testbed};
+use crate::testbed::Testbed;
 use crate::workloads::{LOCAL, message};
 
 /// The length of a message.
@@ -18,7 +19,7 @@ pub const LENGTH: usize = 1000;
 
 pub(crate) const ZONES: usize = 3;
 const TOPIC: &str = "load";
-pub(crate) const UPLINK: Bottleneck = Bottleneck { rate: 100e6, queue: Duration::from_millis(50) };
+pub(crate) const UPLINK: Bottleneck = Bottleneck::new(100e6, Duration::from_millis(50));
 
 /// What carries the messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,13 +49,13 @@ impl Load {
     pub(crate) fn measure(testbed: &mut Testbed, start: Duration, bytes: usize) -> Self {
         let time = testbed.now() - start;
         testbed.run_for(Duration::from_millis(500));
-        let (record, copies) = (&testbed.record, |sent| sent as f64 / bytes as f64);
-        let senders = BTreeSet::from_iter(record.links.keys().map(|(from, _)| *from));
-        let crossing = record.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
+        let (traffic, copies) = (&testbed.network.traffic, |sent| sent as f64 / bytes as f64);
+        let senders = BTreeSet::from_iter(traffic.links.keys().map(|(from, _)| *from));
+        let crossing = traffic.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
         Self {
             time,
             busiest: copies(
-                senders.into_iter().map(|node| record.sent_by(node)).max().unwrap_or(0),
+                senders.into_iter().map(|node| traffic.sent_by(node)).max().unwrap_or(0),
             ),
             crossing: copies(crossing.map(|(_, bytes)| bytes).sum()),
             repair: 0.0,
@@ -95,7 +96,7 @@ impl Transfer {
             (testbed.call(node, |it, now| it.subscribe(now, TOPIC)).expect("it is valid"), 0)
         };
         let readers = (1..size).filter(|_| service == Service::Topic).map(subscribe).collect();
-        testbed.network.uplink = Some(UPLINK);
+        testbed.network.conditions.uplink = Some(UPLINK);
         let mut transfer = Self { testbed, service, size, readers, sent: 0 };
         transfer.run(1);
         transfer.testbed.run_for(Duration::from_secs(2));

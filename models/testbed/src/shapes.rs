@@ -5,10 +5,11 @@ use std::iter;
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 
 use crate::cubic::Cubic;
-use crate::testbed::{Bottleneck, Testbed};
+use crate::testbed::Testbed;
 use crate::workloads::message;
 
 const MS: Duration = Duration::from_millis(1);
@@ -69,21 +70,21 @@ impl Shape {
     #[must_use]
     pub fn measure(self, seed: u64) -> Rates {
         let (mbit, rtt, queue) = self.link();
-        let link = Bottleneck { rate: mbit * 1e6, queue };
+        let link = Bottleneck::new(mbit * 1e6, queue);
+        let behind_link = Impairment::default().downlink(link);
         let mut pair = Pair::new(link, rtt, seed);
         match self {
-            Self::Scattered => pair.testbed.network.jitter = 20 * MS,
-            Self::SomeLate => pair.testbed.network.late = (0.05, 15 * MS),
+            Self::Scattered => pair.testbed.network.conditions.jitter = 20 * MS,
+            Self::SomeLate => pair.testbed.impair(0, behind_link.late(0.05, 15 * MS)),
             Self::OnceCongested => {
-                pair.testbed.network.bottleneck =
-                    Some(Bottleneck { rate: link.rate / 20.0, queue });
+                pair.testbed.set_bottleneck(Bottleneck::new(link.rate / 20.0, queue));
                 pair.saturate(5);
-                pair.testbed.network.bottleneck = Some(link);
+                pair.testbed.set_bottleneck(link);
                 pair.testbed.run_for(120_000 * MS);
             }
             Self::LongerRoute => {
                 pair.saturate(5);
-                pair.testbed.network.delay = 150 * MS;
+                pair.testbed.network.conditions.delay = 150 * MS;
                 pair.saturate(10);
             }
             Self::ForeignQueue => {
@@ -92,7 +93,7 @@ impl Shape {
             }
             Self::SharedAndLate => {
                 pair.tcp = Some(Cubic::new());
-                pair.testbed.network.late = (0.01, 10 * MS);
+                pair.testbed.impair(0, behind_link.late(0.01, 10 * MS));
             }
         }
         pair.saturate(20)
@@ -119,7 +120,7 @@ impl Pair {
         let subscription =
             testbed.call(0, |it, now| it.subscribe(now, TOPIC)).expect("it is valid");
         testbed.run_for(1000 * MS);
-        testbed.network.bottleneck = Some(link);
+        testbed.set_bottleneck(link);
         Self { testbed, subscription, tcp: None }
     }
 
@@ -134,7 +135,7 @@ impl Pair {
             self.testbed
                 .call(1, |it, now| while it.publish(now, TOPIC, payload.clone()).is_ok() {});
             if let Some(tcp) = &mut self.tcp {
-                let rtt = 2 * self.testbed.network.delay;
+                let rtt = 2 * self.testbed.network.conditions.delay;
                 by_tcp += tcp.send(self.testbed.now(), rtt, |bytes| self.testbed.cross(bytes));
             }
             self.testbed.run_for(step);

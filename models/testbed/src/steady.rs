@@ -5,11 +5,12 @@ use std::fmt;
 use std::time::Duration;
 
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Config, Endpoint};
 
 use crate::load::Service;
-use crate::testbed::{Bottleneck, Impairment, Testbed};
+use crate::testbed::Testbed;
 use crate::workloads::{LOCAL, message};
 
 /// The time between two turns of the applications.
@@ -41,15 +42,14 @@ impl Fault {
     pub const ALL: [Self; 5] = [Self::Slow, Self::Uplink, Self::Far, Self::Lossy, Self::Reader];
 
     /// The member's network.
-    #[must_use]
     pub fn impairment(self) -> Impairment {
-        let link = Some(Bottleneck { rate: 256e3, queue: Duration::from_millis(200) });
+        let link = Bottleneck::new(256e3, Duration::from_millis(200));
         let healthy = Impairment::default();
         match self {
-            Self::Slow => Impairment { downlink: link, uplink: link, ..healthy },
-            Self::Uplink => Impairment { uplink: link, ..healthy },
-            Self::Far => Impairment { delay: Duration::from_millis(200), loss: 0.01, ..healthy },
-            Self::Lossy => Impairment { delay: Duration::from_millis(40), loss: 0.2, ..healthy },
+            Self::Slow => healthy.downlink(link).uplink(link),
+            Self::Uplink => healthy.uplink(link),
+            Self::Far => healthy.delay(Duration::from_millis(200)).loss(0.01),
+            Self::Lossy => healthy.delay(Duration::from_millis(40)).loss(0.2),
             Self::Reader => healthy,
         }
     }

@@ -1,91 +1,26 @@
-//! Clusters of real `Endpoint`s on a simulated network with delay, loss and a bottleneck.
+//! Applications on a simulated [`Network`], which send, read and measure.
 //!
-//! Time is simulated, and computation takes no time. The testbed counts deliveries itself, and does
-//! not rely on the nodes' metrics.
+//! The testbed counts deliveries itself, and does not rely on the nodes' metrics.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use rand::rngs::Xoshiro256PlusPlus;
-use rand::{RngExt, SeedableRng};
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::reach::Outcome;
 use rumormill_contract::wire::{Label, decode_frame};
 use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
+use rumormill_core::cluster::network::{Bottleneck, Impairment, Network, Traffic};
 use rumormill_core::cluster::reachability::Reachability;
 use rumormill_core::cluster::{Config, Endpoint, Event, Requirement, Warning, topics};
 use rumormill_protocols::stacks::standard;
 
 use crate::cubic::Fate;
 
-/// The headers of IPv4 and UDP.
-const HEADERS: usize = 28;
-
 /// The topic, the tag, and the prefix of the map's keys that carry [announcements](Testbed::announcement).
 pub const ANNOUNCEMENTS: &str = "load";
-
-/// The network between the nodes.
-#[derive(Clone, Debug, Default)]
-pub struct Network {
-    /// The time from any node to any other.
-    pub delay: Duration,
-    /// A random further delay of up to this time, which reorders datagrams.
-    pub jitter: Duration,
-    /// The share of the datagrams to node 0 that are late, and by how much.
-    pub late: (f64, Duration),
-    /// The probability that a datagram is lost.
-    pub loss: f64,
-    /// A slow link that all datagrams to node 0 must pass.
-    pub bottleneck: Option<Bottleneck>,
-    /// The limits of each node's own outgoing link.
-    pub uplink: Option<Bottleneck>,
-    /// The longest packet that reaches node 0.
-    pub mtu: Option<usize>,
-    /// The pairs of sender and receiver between which no datagram passes.
-    pub blocked: BTreeSet<(usize, usize)>,
-    /// The pairs between which no packet of over 1,000 bytes passes.
-    pub narrow: BTreeSet<(usize, usize)>,
-    /// The pairs that have a loss rate of their own.
-    pub lossy: BTreeMap<(usize, usize), f64>,
-}
-
-/// What is wrong with the network of one node.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Impairment {
-    /// An extra delay of the datagrams to the node.
-    pub delay: Duration,
-    /// The probability that a datagram from or to the node is lost.
-    pub loss: f64,
-    /// The link through which the node receives.
-    pub downlink: Option<Bottleneck>,
-    /// The link through which the node sends, instead of the network's uplink.
-    pub uplink: Option<Bottleneck>,
-}
-
-/// A link that drops what does not fit into its queue.
-#[derive(Clone, Copy, Debug)]
-pub struct Bottleneck {
-    /// The link's capacity, in bits per second.
-    pub rate: f64,
-    /// The longest wait in its queue.
-    pub queue: Duration,
-}
-
-impl Bottleneck {
-    /// Queues a packet, and returns the time at which it leaves the link; `None` if it is dropped.
-    /// `idle_at` is the time at which the queue becomes empty.
-    fn pass(self, idle_at: &mut Duration, arrives: Duration, size: usize) -> Option<Duration> {
-        (*idle_at <= arrives + self.queue).then(|| {
-            *idle_at =
-                arrives.max(*idle_at) + Duration::from_secs_f64(8.0 * size as f64 / self.rate);
-            *idle_at
-        })
-    }
-}
 
 /// The measurements since the last [`Testbed::reset`].
 #[derive(Clone, Debug, Default)]
@@ -100,22 +35,9 @@ pub struct Record {
     pub deliveries: Vec<Delivery>,
     /// The broadcasts and writes whose confirmation has succeeded.
     pub confirmed: u64,
-    /// The datagrams that were sent.
-    pub datagrams: u64,
-    /// The datagrams that were lost at random, were blocked, or exceeded the MTU.
-    pub lost: u64,
-    /// The bytes of the sent datagrams, with the headers of IPv4 and UDP.
-    pub bytes: u64,
-    /// The bytes sent for each pair of sender and receiver. Recorded only if the network has
-    /// uplinks.
-    pub links: BTreeMap<(usize, usize), u64>,
     /// The number of datagrams that have reached node 0. Datagrams that hold a bare message of the
     /// `Standard` protocol stack, such as a membership probe, are not counted.
     pub received: u64,
-    /// The datagrams that arrived at the bottleneck.
-    pub offered: u64,
-    /// The datagrams that the bottleneck has dropped.
-    pub dropped: u64,
     /// The warnings of all nodes.
     pub warnings: Vec<Warning>,
     /// The gauge statistics that the nodes have collected.
@@ -125,12 +47,6 @@ pub struct Record {
 }
 
 impl Record {
-    /// The bytes that a node has offered to its uplink.
-    #[must_use]
-    pub fn sent_by(&self, node: usize) -> u64 {
-        self.links.range((node, 0)..(node + 1, 0)).map(|(_, bytes)| bytes).sum()
-    }
-
     /// The given quantile of the delivery latencies.
     pub fn latency(&mut self, share: f64) -> Duration {
         let rank = ((self.latencies.len() - 1) as f64 * share).ceil() as usize;
@@ -158,26 +74,15 @@ pub type Input = (Duration, Option<(SocketAddr, Vec<u8>)>);
 /// A cluster, and its network.
 #[derive(Debug)]
 pub struct Testbed {
-    /// The network, which may be changed at any time.
+    /// The network, whose conditions may be changed at any time.
     pub network: Network,
-    /// The measurements so far.
+    /// What the applications have seen so far.
     pub record: Record,
-    now: Duration,
-    nodes: Vec<Node>,
-    events: BinaryHeap<Reverse<(Duration, u64, usize, Due)>>,
-    scheduled: u64,
-    link_idle_at: Duration,
-    random: Xoshiro256PlusPlus,
+    applications: Vec<Application>,
 }
 
-#[derive(Debug)]
-struct Node {
-    endpoint: Endpoint,
-    is_running: bool,
-    wakes_at: Duration,
-    uplink_idle_at: Duration,
-    downlink_idle_at: Duration,
-    impairment: Impairment,
+#[derive(Debug, Default)]
+struct Application {
     /// The messages that the endpoint has not accepted yet.
     outbox: VecDeque<Bytes>,
     /// When the endpoint accepted each message, indexed by sequence number.
@@ -197,17 +102,10 @@ struct Node {
     captured: Option<Vec<Input>>,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Due {
-    Wake,
-    Datagram(SocketAddr, Vec<u8>),
-}
-
 /// The identity of a node. Its epoch is a realistic timestamp.
 #[must_use]
 pub fn id(node: usize) -> SocketPeer {
-    let [_, a, b, c] = (node as u32 + 1).to_be_bytes();
-    SocketPeer::new(([10, a, b, c], 7000).into(), Epoch(1_700_000_000_000))
+    SocketPeer::new(Network::address(node), Epoch(1_700_000_000_000))
 }
 
 fn node_at(address: SocketAddr) -> usize {
@@ -236,23 +134,16 @@ impl Testbed {
     /// If the members do not join within two minutes.
     #[must_use]
     pub fn of(configs: impl IntoIterator<Item = Config>, delay: Duration, seed: u64) -> Self {
-        let mut testbed = Self {
-            network: Network { delay, ..Network::default() },
-            record: Record::default(),
-            now: Duration::ZERO,
-            nodes: Vec::new(),
-            events: BinaryHeap::new(),
-            scheduled: 0,
-            link_idle_at: Duration::ZERO,
-            random: Xoshiro256PlusPlus::seed_from_u64(seed),
-        };
+        let mut network = Network::new(seed);
+        network.conditions.delay = delay;
+        let mut testbed = Self { network, record: Record::default(), applications: Vec::new() };
         for config in configs {
             testbed.start(&config);
             testbed.run_for(Duration::from_millis(2));
         }
-        let is_ready = |node: &Node| node.endpoint.readiness().is_ok();
-        let has_joined =
-            testbed.run_until(Duration::from_secs(120), |it| it.nodes.iter().all(is_ready));
+        let is_ready = |node: &Endpoint| node.readiness().is_ok();
+        let has_joined = testbed
+            .run_until(Duration::from_secs(120), |it| it.network.endpoints.iter().all(is_ready));
         assert!(has_joined, "the cluster has not formed");
         testbed.run_for(Duration::from_secs(2));
         testbed.reset();
@@ -264,60 +155,48 @@ impl Testbed {
     /// # Panics
     /// If the settings are invalid.
     pub fn start(&mut self, config: &Config) {
-        let (node, entropy) = (self.nodes.len(), self.random.random());
+        let (node, entropy) = (self.applications.len(), self.network.entropy());
         let builder = Endpoint::builder().config(config.clone()).seeds([id(0).address()]);
-        self.add(builder.start(id(node), &entropy, self.now).expect("the settings are valid"));
+        self.add(
+            builder.start(id(node), &entropy, self.network.now).expect("the settings are valid"),
+        );
     }
 
     /// Adds a node that the caller has started. It must have the [`id`] of the next node.
     pub fn add(&mut self, endpoint: Endpoint) {
-        self.nodes.push(Node {
-            endpoint,
-            is_running: true,
-            wakes_at: Duration::MAX,
-            uplink_idle_at: Duration::ZERO,
-            downlink_idle_at: Duration::ZERO,
-            impairment: Impairment::default(),
-            outbox: VecDeque::new(),
-            sent: Vec::new(),
-            received: Vec::new(),
-            announced: Vec::new(),
-            arrived: BTreeMap::new(),
-            watch: None,
-            reading_time: Duration::ZERO,
-            reads_at: Duration::ZERO,
-            captured: None,
-        });
-        self.turn(self.nodes.len() - 1);
+        self.network.endpoints.push(endpoint);
+        self.applications.push(Application::default());
+        self.turn(self.applications.len() - 1);
     }
 
-    /// Begins a new [`Record`].
+    /// Begins a new [`Record`], and counts the network's [`Traffic`] anew.
     pub fn reset(&mut self) {
         self.record = Record::default();
+        self.network.traffic = Traffic::default();
     }
 
     /// The simulated time.
     #[must_use]
     pub fn now(&self) -> Duration {
-        self.now
+        self.network.now
     }
 
     /// The endpoint of a node.
     #[must_use]
     pub fn endpoint(&self, node: usize) -> &Endpoint {
-        &self.nodes[node].endpoint
+        &self.network.endpoints[node]
     }
 
     /// Runs `call` on a node with the simulated time, and then processes the node's output.
     pub fn call<T>(&mut self, node: usize, call: impl FnOnce(&mut Endpoint, Duration) -> T) -> T {
-        let result = call(&mut self.nodes[node].endpoint, self.now);
+        let result = call(&mut self.network.endpoints[node], self.network.now);
         self.turn(node);
         result
     }
 
     /// Broadcasts a message as soon as the node accepts it. A stopped node accepts none.
     pub fn send(&mut self, node: usize, payload: Bytes) {
-        self.nodes[node].outbox.push_back(payload);
+        self.applications[node].outbox.push_back(payload);
         self.turn(node);
     }
 
@@ -326,9 +205,11 @@ impl Testbed {
     /// # Panics
     /// If the node refuses the message.
     pub fn send_confirmed(&mut self, node: usize, payload: Bytes) {
-        let Node { endpoint, sent, .. } = &mut self.nodes[node];
-        endpoint.send(self.now, payload, &Requirement::default()).expect("the node has capacity");
-        sent.push(self.now);
+        let endpoint = &mut self.network.endpoints[node];
+        endpoint
+            .send(self.network.now, payload, &Requirement::default())
+            .expect("the node has capacity");
+        self.applications[node].sent.push(self.network.now);
         self.turn(node);
     }
 
@@ -338,7 +219,8 @@ impl Testbed {
     /// If the node refuses a write.
     pub fn write(&mut self, node: usize, writes: impl IntoIterator<Item = Write>) {
         for write in writes {
-            while let Err(error) = self.nodes[node].endpoint.map_write(self.now, &write) {
+            while let Err(error) = self.network.endpoints[node].map_write(self.network.now, &write)
+            {
                 assert_eq!(error, WriteError::Blocked);
                 self.turn(node);
                 self.run_for(Duration::from_millis(1));
@@ -350,63 +232,69 @@ impl Testbed {
     /// Returns the text of a node's next announcement, which the caller must send at once. The text has this
     /// length, which must be at least 16 bytes.
     pub fn announcement(&mut self, node: usize, length: usize) -> String {
-        let number = self.nodes[node].announced.len();
-        self.nodes[node].announced.push(self.now);
+        let number = self.applications[node].announced.len();
+        self.applications[node].announced.push(self.network.now);
         format!("{node:08}{number:08}{}", "x".repeat(length - 16))
     }
 
     /// From now on, records the [deliveries](Record::deliveries) at this node.
     pub fn observe(&mut self, node: usize) {
-        self.nodes[node].watch = Some(self.nodes[node].endpoint.map_watch(ANNOUNCEMENTS));
+        self.applications[node].watch = Some(self.network.endpoints[node].map_watch(ANNOUNCEMENTS));
     }
 
     /// Whether the replicas of the running nodes are equal.
     #[must_use]
     pub fn has_converged(&self) -> bool {
-        let running = self.nodes.iter().filter(|node| node.is_running);
-        let mut fingerprints = running.map(|it| it.endpoint.map_machine().replica().fingerprint());
+        let mut fingerprints =
+            self.running().map(|node| self.endpoint(node).map_machine().replica().fingerprint());
         fingerprints.next().is_none_or(|first| fingerprints.all(|other| other == first))
     }
 
     /// Whether a node has neither crashed nor left.
     #[must_use]
     pub fn is_running(&self, node: usize) -> bool {
-        self.nodes[node].is_running
+        !self.network.conditions.suspended.contains(&node)
     }
 
     /// Stops a node without announcing it.
     pub fn crash(&mut self, node: usize) {
-        self.nodes[node].is_running = false;
+        self.network.conditions.suspended.insert(node);
     }
 
     /// Replaces the impairment of a node.
     pub fn impair(&mut self, node: usize, impairment: Impairment) {
-        self.nodes[node].impairment = impairment;
+        self.network.conditions.impair(node, impairment);
+    }
+
+    /// Makes all datagrams to node 0 pass this link. It replaces any other impairment of that node.
+    pub fn set_bottleneck(&mut self, link: Bottleneck) {
+        self.impair(0, Impairment::default().downlink(link));
     }
 
     /// Lets a node flush its messages and leave.
     pub fn leave(&mut self, node: usize) {
-        self.nodes[node].endpoint.leave_within(self.now, Duration::from_secs(5));
+        self.network.endpoints[node].leave_within(self.network.now, Duration::from_secs(5));
         self.turn(node);
     }
 
     /// From now on, the application of a node takes this time for each event.
     pub fn read_slowly(&mut self, node: usize, time: Duration) {
-        self.nodes[node].reading_time = time;
-        self.nodes[node].reads_at = self.now + time;
+        self.applications[node].reading_time = time;
+        self.applications[node].reads_at = self.network.now + time;
         self.turn(node);
     }
 
     /// How many messages a node has accepted from its application.
     #[must_use]
     pub fn sent(&self, node: usize) -> usize {
-        self.nodes[node].sent.len()
+        self.applications[node].sent.len()
     }
 
     /// How many messages of `origin` a node has delivered, and how many it has reported as missed.
     #[must_use]
     pub fn received(&self, node: usize, origin: usize) -> (usize, usize) {
-        let (next, delivered) = self.nodes[node].received.get(origin).copied().unwrap_or_default();
+        let (next, delivered) =
+            self.applications[node].received.get(origin).copied().unwrap_or_default();
         (delivered as usize, (next - delivered) as usize)
     }
 
@@ -414,20 +302,19 @@ impl Testbed {
     /// sent, and each receiver must have delivered it or reported it as missed.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        let running = || (0..self.nodes.len()).filter(|node| self.nodes[*node].is_running);
-        running().all(|origin| {
+        self.running().all(|origin| {
             let has_all = |node| {
                 let (delivered, missed) = self.received(node, origin);
                 node == origin || delivered + missed == self.sent(origin)
             };
-            self.nodes[origin].outbox.is_empty() && running().all(has_all)
+            self.applications[origin].outbox.is_empty() && self.running().all(has_all)
         })
     }
 
     /// Runs until the condition holds, which is checked every 50 ms. Returns false after the timeout.
     pub fn run_until(&mut self, timeout: Duration, condition: impl Fn(&Self) -> bool) -> bool {
-        let end = self.now + timeout;
-        while !condition(self) && self.now < end {
+        let end = self.network.now + timeout;
+        while !condition(self) && self.network.now < end {
             self.run_for(Duration::from_millis(50));
         }
         condition(self)
@@ -435,93 +322,73 @@ impl Testbed {
 
     /// Advances the simulation by this time.
     pub fn run_for(&mut self, time: Duration) {
-        let end = self.now + time;
-        while self.events.peek().is_some_and(|Reverse((at, ..))| *at <= end)
-            && let Some(Reverse((at, _, node, due))) = self.events.pop()
-        {
-            self.now = at;
-            let Node { endpoint, is_running, wakes_at, captured, .. } = &mut self.nodes[node];
-            match due {
-                Due::Wake if *wakes_at == at => {
-                    captured.iter_mut().for_each(|it| it.push((at, None)));
-                    *wakes_at = Duration::MAX;
-                }
-                Due::Datagram(from, mut bytes) if *is_running => {
-                    captured.iter_mut().for_each(|it| it.push((at, Some((from, bytes.clone())))));
-                    self.record.received +=
-                        u64::from(node == 0 && !is_stack_message(endpoint, &bytes));
-                    endpoint.handle_datagram(at, from, &mut bytes)
-                }
-                _ => continue,
+        let end = self.network.now + time;
+        while let Some((node, datagram)) = self.network.next_input(end) {
+            if let Some(captured) = &mut self.applications[node].captured {
+                let received = datagram.as_ref().map(|it| (it.source, it.contents.clone()));
+                captured.push((self.network.now, received));
+            }
+            if let Some(datagram) = datagram {
+                let counts = node == 0 && !is_stack_message(self.endpoint(0), &datagram.contents);
+                self.record.received += u64::from(counts);
+                self.network.deliver(datagram);
             }
             self.turn(node);
         }
-        self.now = end;
     }
 
     /// Advances the simulation by this time, and returns the input of a node.
     pub fn capture(&mut self, node: usize, time: Duration) -> Vec<Input> {
-        self.nodes[node].captured = Some(Vec::new());
+        self.applications[node].captured = Some(Vec::new());
         self.run_for(time);
-        self.nodes[node].captured.take().unwrap_or_default()
+        self.applications[node].captured.take().unwrap_or_default()
     }
 
     /// Sends a packet of another flow through the bottleneck.
     pub(crate) fn cross(&mut self, size: usize) -> Fate {
-        let link = self.network.bottleneck.expect("the network has a bottleneck");
-        let is_lost = link.pass(&mut self.link_idle_at, self.now, size).is_none();
-        Fate { known_at: self.link_idle_at + 2 * self.network.delay, is_lost }
+        let (fits, idle_at) = self.network.send_cross_traffic(0, size);
+        Fate { known_at: idle_at + 2 * self.network.conditions.delay, is_lost: !fits }
     }
 
-    fn schedule(&mut self, at: Duration, node: usize, due: Due) {
-        self.scheduled += 1;
-        self.events.push(Reverse((at, self.scheduled, node, due)));
+    fn running(&self) -> impl Iterator<Item = usize> {
+        (0..self.applications.len()).filter(|node| self.is_running(*node))
     }
 
     /// Lets a node fire its timers, broadcast, read events and transmit, and schedules its next
     /// wake-up.
     fn turn(&mut self, node: usize) {
-        let (now, it) = (self.now, &mut self.nodes[node]);
-        if !it.is_running {
+        if !self.is_running(node) {
             return;
         }
-        it.endpoint.handle_timeout(now);
-        while it
-            .outbox
-            .pop_front_if(|next| it.endpoint.broadcast(now, next.clone()).is_ok())
-            .is_some()
-        {
-            it.sent.push(now);
+        let now = self.network.now;
+        let endpoint = &mut self.network.endpoints[node];
+        let Application { outbox, sent, .. } = &mut self.applications[node];
+        endpoint.handle_timeout(now);
+        while outbox.pop_front_if(|next| endpoint.broadcast(now, next.clone()).is_ok()).is_some() {
+            sent.push(now);
         }
         self.read(node);
         self.read_announcements(node);
-        while let Some(transmit) = self.nodes[node].endpoint.poll_transmit(1) {
-            let (to, bytes) = (node_at(transmit.destination), transmit.contents.to_vec());
-            if let Some(at) = self.arrival(node, to, bytes.len() + HEADERS) {
-                self.schedule(at, to, Due::Datagram(id(node).address(), bytes));
-            }
-        }
-        let it = &mut self.nodes[node];
-        let Some(deadline) = it.endpoint.poll_timeout() else { return self.crash(node) };
-        let at = deadline.min(if it.reads_at > now { it.reads_at } else { Duration::MAX }).max(now);
-        if at < it.wakes_at {
-            it.wakes_at = at;
-            self.schedule(at, node, Due::Wake);
+        let reads_at = self.applications[node].reads_at;
+        self.network.end_turn(node, (reads_at > now).then_some(reads_at));
+        if self.endpoint(node).is_closed() {
+            self.crash(node);
         }
     }
 
     fn read(&mut self, node: usize) {
-        while self.nodes[node].reads_at <= self.now
-            && let Some(event) = self.nodes[node].endpoint.poll_event()
+        while self.applications[node].reads_at <= self.network.now
+            && let Some(event) = self.network.endpoints[node].poll_event()
         {
-            self.nodes[node].reads_at = self.now + self.nodes[node].reading_time;
+            self.applications[node].reads_at =
+                self.network.now + self.applications[node].reading_time;
             match event {
                 Event::Message { from, sequence, .. } => {
                     let origin = node_at(from.address());
                     self.advance(node, origin, sequence, sequence).1 += 1;
                     self.record.delivered += 1;
-                    let sent_at = self.nodes[origin].sent[sequence as usize];
-                    self.record.latencies.push(self.now - sent_at);
+                    let sent_at = self.applications[origin].sent[sequence as usize];
+                    self.record.latencies.push(self.network.now - sent_at);
                     self.record_delivery(origin, node, sent_at);
                 }
                 Event::Missed { from, first, last, .. } => {
@@ -546,14 +413,16 @@ impl Testbed {
     }
 
     fn read_announcements(&mut self, node: usize) {
-        let Some(watch) = self.nodes[node].watch else { return };
-        while let Some(change) = self.nodes[node].endpoint.poll_watch(watch) {
+        let Some(watch) = self.applications[node].watch else { return };
+        while let Some(change) = self.network.endpoints[node].poll_watch(watch) {
             if let Change::Put(item) = change {
                 self.on_announcement(node, &item.value());
             }
         }
-        while let Some(id) = self.nodes[node].endpoint.poll_readable() {
-            while let Some(delivery) = self.nodes[node].endpoint.poll_subscription(self.now, id) {
+        while let Some(id) = self.network.endpoints[node].poll_readable() {
+            while let Some(delivery) =
+                self.network.endpoints[node].poll_subscription(self.network.now, id)
+            {
                 if let topics::Delivery::Message { payload, .. } = delivery {
                     self.on_announcement(node, &payload);
                 }
@@ -565,62 +434,24 @@ impl Testbed {
     fn on_announcement(&mut self, node: usize, text: &[u8]) {
         let decimal = |digits| String::from_utf8_lossy(digits).parse().expect("a number");
         let [origin, latest]: [usize; 2] = [&text[..8], &text[8..16]].map(decimal);
-        let first = self.nodes[node].arrived.insert(origin, latest + 1).unwrap_or(0);
+        let first = self.applications[node].arrived.insert(origin, latest + 1).unwrap_or(0);
         for number in first..=latest {
-            self.record_delivery(origin, node, self.nodes[origin].announced[number]);
+            self.record_delivery(origin, node, self.applications[origin].announced[number]);
         }
     }
 
     fn record_delivery(&mut self, origin: usize, receiver: usize, sent_at: Duration) {
-        if origin != receiver && self.nodes[receiver].watch.is_some() {
-            let latency = self.now - sent_at;
+        if origin != receiver && self.applications[receiver].watch.is_some() {
+            let latency = self.network.now - sent_at;
             self.record.deliveries.push(Delivery { origin, receiver, sent_at, latency });
         }
     }
 
     fn advance(&mut self, node: usize, origin: usize, first: u64, last: u64) -> &mut (u32, u32) {
-        let received = &mut self.nodes[node].received;
+        let received = &mut self.applications[node].received;
         received.resize(received.len().max(origin + 1), (0, 0));
         assert_eq!(u64::from(received[origin].0), first, "node {node} is out of order");
         received[origin].0 = last as u32 + 1;
         &mut received[origin]
-    }
-
-    /// When a packet that is sent now arrives; `None` if the network drops it.
-    fn arrival(&mut self, from: usize, to: usize, size: usize) -> Option<Duration> {
-        let Network { delay, jitter, loss, bottleneck, uplink, mtu, .. } = self.network;
-        let impairment = self.nodes[to].impairment;
-        let loss = self.network.lossy.get(&(from, to)).copied().unwrap_or(loss);
-        let loss = loss.max(impairment.loss).max(self.nodes[from].impairment.loss);
-        self.record.datagrams += 1;
-        self.record.bytes += size as u64;
-        let mut leaves = self.now;
-        if let Some(link) = self.nodes[from].impairment.uplink.or(uplink) {
-            *self.record.links.entry((from, to)).or_default() += size as u64;
-            leaves = link.pass(&mut self.nodes[from].uplink_idle_at, leaves, size)?;
-        }
-        let is_too_long = to == 0 && mtu.is_some_and(|mtu| size > mtu)
-            || size > 1000 && self.network.narrow.contains(&(from, to));
-        if self.random.random_bool(loss)
-            || is_too_long
-            || self.network.blocked.contains(&(from, to))
-        {
-            self.record.lost += 1;
-            return None;
-        }
-        if let Some(link) = bottleneck.filter(|_| to == 0) {
-            let passed = link.pass(&mut self.link_idle_at, leaves, size);
-            self.record.offered += 1;
-            self.record.dropped += u64::from(passed.is_none());
-            leaves = passed?;
-        }
-        if let Some(link) = impairment.downlink {
-            leaves = link.pass(&mut self.nodes[to].downlink_idle_at, leaves, size)?;
-        }
-        let (share, lateness) = self.network.late;
-        if to == 0 && share > 0.0 && self.random.random_bool(share) {
-            leaves += lateness;
-        }
-        Some(leaves + delay + impairment.delay + jitter.mul_f64(self.random.random()))
     }
 }

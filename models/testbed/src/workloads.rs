@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use rumormill_contract::bytes::Bytes;
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::network::Bottleneck;
 
-use crate::testbed::{Bottleneck, Testbed};
+use crate::testbed::Testbed;
 
 /// The delay of a local network.
 pub const LOCAL: Duration = Duration::from_millis(1);
@@ -59,7 +60,7 @@ pub fn finish(testbed: &mut Testbed) {
 pub fn saturate(senders: usize, link: Bottleneck, round_trip: Duration) -> (Testbed, Vec<f64>) {
     const SECONDS: f64 = 30.0;
     let mut testbed = Testbed::new(senders + 1, &Config::default(), round_trip / 2, 1);
-    testbed.network.bottleneck = Some(link);
+    testbed.set_bottleneck(link);
     let count = (link.rate * SECONDS / 8000.0) as usize;
     send(&mut testbed, 1..senders + 1, count, 1000, Duration::ZERO);
     testbed.run_for(Duration::from_secs_f64(SECONDS));

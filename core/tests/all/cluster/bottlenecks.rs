@@ -3,35 +3,33 @@
 use super::*;
 
 /// Three nodes with small queues, which a few messages fill.
-fn three_nodes() -> Nodes {
+fn three_nodes() -> Network {
     let mut config = Config::default();
     (config.limits.store, config.limits.message) = (64 << 10, 1000);
     (config.limits.backlog, config.limits.credit) = (16 << 10, 8);
     config.limits.shrink_services = 6;
-    Nodes::new(3, &config)
+    joined(3, &config)
 }
 
-impl Nodes {
-    fn bottlenecks(&self) -> Vec<SocketAddr> {
-        self.all[0].metrics().held_back_by.iter().map(|id| id.address()).collect()
-    }
+fn bottlenecks(nodes: &Network) -> Vec<SocketAddr> {
+    nodes.endpoints[0].metrics().held_back_by.iter().map(|id| id.address()).collect()
+}
 
-    /// Node 0 sends as fast as it can for five seconds. Node 1 reads everything. Node 2 reads five
-    /// messages a second if `is_slow`, and otherwise everything.
-    fn stream(
-        &mut self,
-        is_slow: bool,
-        send: impl Fn(&mut Endpoint, Duration) -> bool,
-        read: impl Fn(&mut Endpoint, Duration) -> bool,
-    ) {
-        for step in 0..500 {
-            while send(&mut self.all[0], self.now) {}
-            self.pass(10 * MS);
-            while read(&mut self.all[1], self.now) {}
-            while !is_slow && read(&mut self.all[2], self.now) {}
-            if step % 20 == 0 {
-                read(&mut self.all[2], self.now);
-            }
+/// Node 0 sends as fast as it can for five seconds. Node 1 reads everything. Node 2 reads five
+/// messages a second if `is_slow`, and otherwise everything.
+fn stream(
+    nodes: &mut Network,
+    is_slow: bool,
+    send: impl Fn(&mut Endpoint, Duration) -> bool,
+    read: impl Fn(&mut Endpoint, Duration) -> bool,
+) {
+    for step in 0..500 {
+        while send(&mut nodes.endpoints[0], nodes.now) {}
+        nodes.step(10 * MS);
+        while read(&mut nodes.endpoints[1], nodes.now) {}
+        while !is_slow && read(&mut nodes.endpoints[2], nodes.now) {}
+        if step % 20 == 0 {
+            read(&mut nodes.endpoints[2], nodes.now);
         }
     }
 }
@@ -39,19 +37,20 @@ impl Nodes {
 #[test]
 fn a_publisher_names_only_a_slow_subscriber_and_only_while_it_waits() {
     let mut nodes = three_nodes();
-    let [id, _] = [1, 2].map(|it| nodes.all[it].subscribe(nodes.now, "a.*").expect("it is valid"));
+    let [id, _] =
+        [1, 2].map(|it| nodes.endpoints[it].subscribe(nodes.now, "a.*").expect("it is valid"));
     let send = |node: &mut Endpoint, now| node.publish(now, "a.b", vec![0; 1000]).is_ok();
     let read = |node: &mut Endpoint, now| node.poll_subscription(now, id).is_some();
-    nodes.stream(false, send, read);
-    assert_eq!((nodes.bottlenecks(), nodes.warnings(0)), (vec![], vec![]));
+    stream(&mut nodes, false, send, read);
+    assert_eq!((bottlenecks(&nodes), nodes.warnings(0)), (vec![], vec![]));
 
-    nodes.stream(true, send, read);
-    assert_eq!(nodes.bottlenecks(), [address(2)]);
+    stream(&mut nodes, true, send, read);
+    assert_eq!(bottlenecks(&nodes), [address(2)]);
     let [Warning::SlowSubscriber { member, topic, .. }] = &nodes.warnings(0)[..] else {
         panic!("not one warning");
     };
     assert_eq!((member.address(), &topic[..]), (address(2), "a.b"));
-    nodes.until(|nodes| nodes.bottlenecks().is_empty());
+    nodes.until(|nodes| bottlenecks(nodes).is_empty());
 }
 
 #[test]
@@ -59,12 +58,12 @@ fn an_origin_names_only_a_slow_receiver_and_only_while_it_waits() {
     let mut nodes = three_nodes();
     let send = |node: &mut Endpoint, now| node.broadcast(now, vec![0; 1000]).is_ok();
     let read = |node: &mut Endpoint, _| node.poll_event().is_some();
-    nodes.stream(false, send, read);
-    assert_eq!((nodes.bottlenecks(), nodes.warnings(0)), (vec![], vec![]));
+    stream(&mut nodes, false, send, read);
+    assert_eq!((bottlenecks(&nodes), nodes.warnings(0)), (vec![], vec![]));
 
-    nodes.stream(true, send, read);
-    assert_eq!(nodes.bottlenecks(), [address(2)]);
+    stream(&mut nodes, true, send, read);
+    assert_eq!(bottlenecks(&nodes), [address(2)]);
     let warnings = nodes.warnings(0);
     assert!(matches!(&warnings[..], [Warning::SlowReceiver(it)] if it.address() == address(2)));
-    nodes.until(|nodes| nodes.bottlenecks().is_empty());
+    nodes.until(|nodes| bottlenecks(nodes).is_empty());
 }

@@ -2,19 +2,20 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{Config, Endpoint, Event, MemberState};
 
-use super::{MS, Nodes, address};
+use super::{MS, Nodes, address, joined};
 
-fn all_are_alive(nodes: &mut Nodes) -> bool {
+fn all_are_alive(nodes: &mut Network) -> bool {
     let alive =
         |it: &Endpoint| it.members().iter().filter(|it| it.state() == MemberState::Alive).count();
     nodes.wait(500 * MS);
-    nodes.all.iter().all(|node| alive(node) == nodes.all.len())
+    nodes.endpoints.iter().all(|node| alive(node) == nodes.endpoints.len())
 }
 
-fn settled(count: usize) -> Nodes {
-    let mut nodes = Nodes::new(count, &Config::default());
+fn settled(count: usize) -> Network {
+    let mut nodes = joined(count, &Config::default());
     nodes.until(all_are_alive);
     nodes.wait(5000 * MS);
     nodes
@@ -25,17 +26,17 @@ fn settled(count: usize) -> Nodes {
 fn heal(count: usize, seconds: impl Iterator<Item = u32>) {
     let (mut nodes, mut failures) = (settled(count), 0);
     for (seconds, minority) in seconds.flat_map(|it| [(it, 1), (it, 2), (it, 3)]) {
-        nodes.split = minority;
+        nodes.conditions.partition(0..minority);
         nodes.wait(seconds * 500 * MS);
-        for node in &mut nodes.all {
+        for node in &mut nodes.endpoints {
             let tags = [("time".into(), nodes.now.as_secs().to_string())].into();
             node.set_metadata(nodes.now, String::new(), tags, 0.0).expect("valid tags");
         }
         nodes.wait(seconds * 500 * MS);
-        nodes.split = 0;
+        nodes.conditions.heal();
         nodes.until(all_are_alive);
         nodes.wait(10_000 * MS);
-        for (index, node) in nodes.all.iter_mut().enumerate() {
+        for (index, node) in nodes.endpoints.iter_mut().enumerate() {
             while let Some(event) = node.poll_event() {
                 let Event::Failed(member) = event else { continue };
                 let is_across = (index < minority) != (member.address() < address(minority));
@@ -65,9 +66,9 @@ fn no_node_fails_its_own_side_after_partitions_of_any_length_and_size() {
 
 /// Drains all events, and counts false alarms about the healthy members, whose indices begin at
 /// `sick`. Returns the most suspicions at one healthy node, and the failures at all nodes.
-fn false_alarms(nodes: &mut Nodes, sick: usize) -> (usize, usize) {
-    let (mut suspicions, mut failures) = (vec![0; nodes.all.len()], 0);
-    for (index, node) in nodes.all.iter_mut().enumerate() {
+fn false_alarms(nodes: &mut Network, sick: usize) -> (usize, usize) {
+    let (mut suspicions, mut failures) = (vec![0; nodes.endpoints.len()], 0);
+    for (index, node) in nodes.endpoints.iter_mut().enumerate() {
         while let Some(event) = node.poll_event() {
             match event {
                 Event::Suspected(it) if it.address() >= address(sick) => suspicions[index] += 1,
@@ -83,9 +84,9 @@ fn false_alarms(nodes: &mut Nodes, sick: usize) -> (usize, usize) {
 fn a_few_nodes_that_return_from_a_partition_make_few_members_suspects() {
     let mut nodes = settled(30);
     for (minority, seconds) in [(2, 7), (2, 10), (2, 20), (4, 20), (1, 50)] {
-        nodes.split = minority;
+        nodes.conditions.partition(0..minority);
         nodes.wait(seconds * 1000 * MS);
-        nodes.split = 0;
+        nodes.conditions.heal();
         nodes.until(all_are_alive);
         nodes.wait(10_000 * MS);
         let (suspicions, failures) = false_alarms(&mut nodes, minority);
@@ -99,7 +100,10 @@ fn nodes_that_lose_most_datagrams_blame_few_members() {
     for loss in [0.6, 0.8] {
         let (mut nodes, mut random) = (settled(40), Xoshiro256PlusPlus::seed_from_u64(1));
         for _ in 0..6000 {
-            nodes.pass_losing(20 * MS, |from, to| from.min(to) < 3 && random.random_bool(loss));
+            nodes.step_with(20 * MS, |it| {
+                let is_affected = it.sender < 3 || it.receiver.is_some_and(|to| to < 3);
+                !(is_affected && random.random_bool(loss))
+            });
         }
         let (suspicions, failures) = false_alarms(&mut nodes, 3);
         println!("{loss}: {suspicions} suspicions, {failures} failures");
@@ -116,13 +120,15 @@ fn a_node_that_has_missed_a_refutation_asks_the_suspect() {
         node.members().iter().find(|it| it.address() == address(1)).map(|it| it.state())
     };
     for _ in 0..3 {
-        nodes.cut_off = vec![1];
-        nodes.until(|nodes| state(&nodes.all[0]) == Some(MemberState::Suspected));
-        nodes.cut_off = vec![0];
+        nodes.conditions.partition([1]);
+        nodes.until(|nodes| state(&nodes.endpoints[0]) == Some(MemberState::Suspected));
+        nodes.conditions.heal();
+        nodes.conditions.partition([0]);
         nodes.wait(1900 * MS);
-        nodes.cut_off.clear();
-        (0..115).for_each(|_| nodes.pass_losing(10 * MS, |from, to| to == 0 && from != 1));
-        assert_eq!(state(&nodes.all[0]), Some(MemberState::Alive));
+        nodes.conditions.heal();
+        (0..115)
+            .for_each(|_| nodes.step_with(10 * MS, |it| it.receiver != Some(0) || it.sender == 1));
+        assert_eq!(state(&nodes.endpoints[0]), Some(MemberState::Alive));
         nodes.wait(20_000 * MS);
     }
 }
@@ -137,8 +143,8 @@ fn the_survivors_detect_a_mass_crash() {
     for (survivors, count, seconds) in cases {
         let mut nodes = settled(count);
         let start = nodes.now;
-        nodes.suspended = (survivors..count).collect();
-        nodes.until(|nodes| nodes.all[..survivors].iter().all(|it| live(it) == survivors));
+        nodes.conditions.suspended = (survivors..count).collect();
+        nodes.until(|nodes| nodes.endpoints[..survivors].iter().all(|it| live(it) == survivors));
         let time = nodes.now - start;
         println!("{} of {count}: {time:?}", count - survivors);
         assert!(time <= seconds * 1000 * MS);
@@ -150,9 +156,9 @@ fn few_dead_workers_are_listed_while_they_keep_crashing() {
     let (mut nodes, mut most) = (settled(5), 0);
     for _ in 0..200 {
         let newest = nodes.add(Endpoint::builder());
-        nodes.suspended.push(newest - 2);
+        nodes.conditions.suspended.insert(newest - 2);
         nodes.wait(1200 * MS);
-        most = most.max(live(&nodes.all[0]) - 5);
+        most = most.max(live(&nodes.endpoints[0]) - 5);
     }
     println!("{most} of 200");
     assert!(most <= 20);

@@ -7,11 +7,12 @@ use std::{iter, mem};
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_core::cluster::network::{Datagram, Network};
 use rumormill_core::cluster::{Config, Endpoint};
 use rumormill_protocols::keys::{Key, KeyRing};
 
 use super::mail::Mail;
-use super::{MS, Nodes, address};
+use super::{MS, Nodes, joined};
 
 const SENDER: usize = 0;
 const RECEIVER: usize = 1;
@@ -23,7 +24,7 @@ const LONG: Duration = Duration::from_secs(40);
 
 /// Two nodes. One sends messages to the other, and numbers them from 1.
 struct Link {
-    nodes: Nodes,
+    nodes: Network,
     sent: u32,
 }
 
@@ -33,7 +34,7 @@ impl Link {
         if is_encrypted {
             builder = builder.keys(KeyRing::new(Key::from_bytes([7; 32])));
         }
-        let mut nodes = Nodes::new(0, &Config::default());
+        let mut nodes = joined(0, &Config::default());
         nodes.add(builder.clone());
         nodes.add(builder);
         nodes.wait(20_000 * MS);
@@ -44,45 +45,36 @@ impl Link {
     fn send(&mut self, padding: usize) {
         let mut text = (self.sent + 1).to_le_bytes().to_vec();
         text.extend(iter::repeat_n(0, padding));
-        let sender = &mut self.nodes.all[SENDER];
+        let sender = &mut self.nodes.endpoints[SENDER];
         let result = sender.protocol_request::<Mail>(self.nodes.now, "mail", &text.into());
         self.sent += u32::from(result.is_ok());
     }
 
     /// Takes the numbers of the messages that the receiver's protocol has handled.
     fn received(&mut self) -> Vec<u32> {
-        let receiver = &mut self.nodes.all[RECEIVER];
+        let receiver = &mut self.nodes.endpoints[RECEIVER];
         iter::from_fn(|| receiver.poll_notice::<Mail>("mail").expect("no notice is dropped"))
             .map(|text| u32::from_le_bytes(*text.first_chunk().expect("a number")))
             .collect()
     }
 
     fn is_sender_live(&self) -> bool {
-        !self.nodes.all[RECEIVER].protocols()[0].neighbors.is_empty()
+        !self.nodes.endpoints[RECEIVER].protocols()[0].neighbors.is_empty()
     }
 
     fn partition(&mut self, time: Duration) {
-        self.nodes.cut_off.push(SENDER);
+        self.nodes.conditions.partition([SENDER]);
         self.nodes.wait(time);
-        self.nodes.cut_off.clear();
-    }
-
-    /// Takes the datagrams that a node has to send, so that the test can delay them.
-    fn intercept(&mut self, from: usize) -> Vec<Vec<u8>> {
-        let node = &mut self.nodes.all[from];
-        iter::from_fn(|| node.poll_transmit(1).map(|it| it.contents.to_vec())).collect()
-    }
-
-    fn deliver(&mut self, to: usize, mut datagram: Vec<u8>) {
-        self.nodes.all[to].handle_datagram(self.nodes.now, address(other(to)), &mut datagram);
+        self.nodes.conditions.heal();
     }
 }
 
-/// Loses a tenth of the datagrams, duplicates a fifth, and delays each copy by up to 100 ms.
+/// Loses a tenth of the datagrams, duplicates a fifth, and delays each copy by up to 100 ms. It holds
+/// the datagrams itself, so that those in flight outlast a partition.
 struct FaultyNetwork {
     random: Xoshiro256PlusPlus,
-    /// The destination and the bytes of each datagram, by its arrival time and its serial number.
-    in_flight: BTreeMap<(Duration, u64), (usize, Vec<u8>)>,
+    /// Each datagram, by its arrival time and its serial number.
+    in_flight: BTreeMap<(Duration, u64), Datagram>,
     next_serial: u64,
     /// The serial numbers of the datagrams that have reached the receiver.
     arrivals: Vec<u64>,
@@ -97,43 +89,37 @@ impl FaultyNetwork {
     fn run(&mut self, link: &mut Link, time: Duration) {
         let end = link.nodes.now + time;
         while link.nodes.now < end {
-            link.nodes.now += 10 * MS;
-            self.take_datagrams(link, SENDER);
-            self.take_datagrams(link, RECEIVER);
+            let now = link.nodes.now + 10 * MS;
+            link.nodes.step_with(10 * MS, |datagram| {
+                self.hold(now, datagram);
+                false
+            });
             self.deliver_datagrams(link);
         }
     }
 
-    fn take_datagrams(&mut self, link: &mut Link, from: usize) {
-        let now = link.nodes.now;
-        link.nodes.all[from].handle_timeout(now);
-        for datagram in link.intercept(from) {
-            let copies = match self.random.random_range(0..10) {
-                0 => 0,
-                1 | 2 => 2,
-                _ => 1,
-            };
-            for _ in 0..copies {
-                let arrival = now + self.random.random_range(0..100) * MS;
-                self.in_flight.insert((arrival, self.next_serial), (other(from), datagram.clone()));
-            }
-            self.next_serial += 1;
+    fn hold(&mut self, now: Duration, datagram: &Datagram) {
+        let copies = match self.random.random_range(0..10) {
+            0 => 0,
+            1 | 2 => 2,
+            _ => 1,
+        };
+        for _ in 0..copies {
+            let arrival = now + self.random.random_range(0..100) * MS;
+            self.in_flight.insert((arrival, self.next_serial), datagram.clone());
         }
+        self.next_serial += 1;
     }
 
     fn deliver_datagrams(&mut self, link: &mut Link) {
         let later = self.in_flight.split_off(&(link.nodes.now, 0));
-        for ((_, serial), (to, datagram)) in mem::replace(&mut self.in_flight, later) {
-            if to == RECEIVER {
+        for ((_, serial), datagram) in mem::replace(&mut self.in_flight, later) {
+            if datagram.receiver == Some(RECEIVER) {
                 self.arrivals.push(serial);
             }
-            link.deliver(to, datagram);
+            link.nodes.deliver(datagram);
         }
     }
-}
-
-fn other(node: usize) -> usize {
-    if node == SENDER { RECEIVER } else { SENDER }
 }
 
 #[test]
@@ -166,16 +152,16 @@ fn a_sender_that_resumes_after_a_long_pause_repeats_older_messages() {
     for is_encrypted in [false, true] {
         for (pause, expected) in [(SHORT, &[1, 2, 3][..]), (LONG, &[1, 2, 3, 1, 2, 3])] {
             let mut link = Link::new(is_encrypted);
-            link.nodes.broken_link = Some((RECEIVER, SENDER));
+            link.nodes.conditions.blocked.insert((RECEIVER, SENDER));
             (0..3).for_each(|_| link.send(0));
-            link.nodes.pass(10 * MS);
+            link.nodes.step(10 * MS);
 
-            link.nodes.suspended = vec![SENDER];
+            link.nodes.conditions.suspended = [SENDER].into();
             link.nodes.wait(pause);
             assert!(!link.is_sender_live());
 
-            link.nodes.suspended.clear();
-            link.nodes.broken_link = None;
+            link.nodes.conditions.suspended.clear();
+            link.nodes.conditions.blocked.clear();
             link.nodes.wait(10_000 * MS);
             assert_eq!(link.received(), expected, "encrypted: {is_encrypted}");
         }
@@ -188,7 +174,7 @@ fn a_datagram_that_outlasts_a_long_partition_delivers_an_overtaken_message() {
         for (partition, expected) in [(SHORT, &[2][..]), (LONG, &[2, 1])] {
             let mut link = Link::new(is_encrypted);
             link.send(0);
-            let delayed = link.intercept(SENDER);
+            let delayed = Vec::from_iter(iter::from_fn(|| link.nodes.intercept(SENDER)));
 
             // The sender gives up on the first message, and the second one arrives.
             link.partition(10_000 * MS);
@@ -199,7 +185,7 @@ fn a_datagram_that_outlasts_a_long_partition_delivers_an_overtaken_message() {
             link.partition(partition);
             assert!(!link.is_sender_live());
 
-            delayed.into_iter().for_each(|datagram| link.deliver(RECEIVER, datagram));
+            delayed.into_iter().for_each(|datagram| link.nodes.deliver(datagram));
             assert_eq!(link.received(), expected, "encrypted: {is_encrypted}");
         }
     }

@@ -98,7 +98,8 @@ impl Seen {
     }
 }
 
-/// A network on which a datagram takes one round.
+/// A network on which a datagram takes one round. It charges each allocation to an endpoint, which
+/// a `Network` cannot do: its own allocations happen between the calls of the endpoints.
 struct Cluster {
     nodes: Vec<Node>,
     now: Duration,

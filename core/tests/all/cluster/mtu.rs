@@ -1,7 +1,5 @@
 //! Path MTU discovery, on a link that silently drops datagrams above its MTU.
 
-use std::collections::VecDeque;
-
 use rumormill_contract::wire::{Header, Label, VERSION, decode_frame, encode_frame};
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_protocols::protocols::path::Packet;
@@ -16,13 +14,9 @@ const BASE: usize = 1232;
 
 /// Node 0 publishes numbered messages to node 1.
 struct Stream {
-    nodes: [Endpoint; 2],
+    network: Network,
     subscription: SubscriptionId,
-    now: Duration,
-    delay: Duration,
     mtu: usize,
-    /// The arrival time, the receiver and the bytes of each datagram in flight.
-    in_flight: VecDeque<(Duration, usize, Vec<u8>)>,
     published: usize,
     received: usize,
 }
@@ -56,15 +50,16 @@ impl Stream {
     }
 
     fn between(builders: [EndpointBuilder; 2], mtu: usize, delay: Duration) -> Self {
-        let (now, in_flight, published, received) = Default::default();
-        let mut nodes = [0, 1].map(|index| {
-            let builder = builders[index].clone().seeds((index > 0).then(|| address(0)));
+        let mut network = Network::new(0);
+        network.conditions.delay = delay;
+        for (index, builder) in builders.into_iter().enumerate() {
+            let builder = builder.seeds((index > 0).then(|| address(0)));
             let id = SocketPeer::new(address(index), Epoch(1 << 40));
-            builder.start(id, &[index as u8; 32], now).expect("valid settings")
-        });
-        let subscription = nodes[1].subscribe(now, "a").expect("it is valid");
-        let mut stream =
-            Self { nodes, subscription, now, delay, mtu, in_flight, published, received };
+            let endpoint = builder.start(id, &[index as u8; 32], network.now);
+            network.endpoints.push(endpoint.expect("valid settings"));
+        }
+        let subscription = network.endpoints[1].subscribe(network.now, "a").expect("it is valid");
+        let mut stream = Self { network, subscription, mtu, published: 0, received: 0 };
         stream.publish(0, 0, 5000 * MS);
         stream
     }
@@ -72,29 +67,35 @@ impl Stream {
     /// Offers `count` messages of `length` bytes every 10 ms for some time. Then waits until all
     /// accepted messages have arrived, unchanged and in order.
     fn publish(&mut self, count: usize, length: usize, time: Duration) -> Observed {
-        let (end, mut progressed, mut observed) = (self.now + time, self.now, Observed::default());
-        while self.now < end || self.received < self.published {
-            let is_due = self.now < end && self.now.as_millis().is_multiple_of(10);
+        let (end, mut progressed, mut observed) =
+            (self.network.now + time, self.network.now, Observed::default());
+        while self.network.now < end || self.received < self.published {
+            let is_due = self.network.now < end && self.network.now.as_millis().is_multiple_of(10);
             for _ in 0..if is_due { count } else { 0 } {
-                let result = self.nodes[0].publish(self.now, "a", payload(self.published, length));
+                let result = self.network.endpoints[0].publish(
+                    self.network.now,
+                    "a",
+                    payload(self.published, length),
+                );
                 self.published += usize::from(result.is_ok());
             }
             self.pass_a_millisecond(&mut observed);
-            while let Some(delivery) = self.nodes[1].poll_subscription(self.now, self.subscription)
+            while let Some(delivery) =
+                self.network.endpoints[1].poll_subscription(self.network.now, self.subscription)
             {
                 let expected = payload(self.received, length);
                 assert!(
                     matches!(delivery, Delivery::Message { payload, .. } if payload == expected)
                 );
-                (self.received, progressed) = (self.received + 1, self.now);
+                (self.received, progressed) = (self.received + 1, self.network.now);
             }
             if self.received == self.published {
-                progressed = self.now;
+                progressed = self.network.now;
             }
-            observed.stall = observed.stall.max(self.now - progressed);
+            observed.stall = observed.stall.max(self.network.now - progressed);
             assert!(observed.stall < 2000 * MS, "{observed:?}");
         }
-        for metrics in self.nodes.iter().map(Endpoint::metrics) {
+        for metrics in self.network.endpoints.iter().map(Endpoint::metrics) {
             assert_eq!(
                 (metrics.dropped_frames, metrics.counters.incoming.refused.oversized),
                 (0, 0)
@@ -104,32 +105,21 @@ impl Stream {
     }
 
     fn saturate(&mut self) -> Observed {
-        self.publish(20, 5000, 400 * MS + 20 * self.delay)
+        self.publish(20, 5000, 400 * MS + 20 * self.network.conditions.delay)
     }
 
     fn pass_a_millisecond(&mut self, observed: &mut Observed) {
-        self.now += MS;
-        while let Some((_, to, mut bytes)) = self.in_flight.pop_front_if(|it| it.0 <= self.now) {
-            self.nodes[to].handle_datagram(self.now, address(1 - to), &mut bytes);
-        }
-        for (from, node) in self.nodes.iter_mut().enumerate() {
-            node.handle_timeout(self.now);
-            while let Some(transmit) = node.poll_transmit(1) {
-                let (length, is_data) = (transmit.contents.len(), transmit.is_paced);
-                assert!(transmit.dont_fragment || length <= BASE);
-                observed.probes += usize::from(transmit.dont_fragment && !is_data);
-                if length + HEADERS > self.mtu {
-                    observed.dropped_bundles += usize::from(is_data);
-                    continue;
-                }
-                observed.longest = observed.longest.max(if is_data { length } else { 0 });
-                self.in_flight.push_back((
-                    self.now + self.delay,
-                    1 - from,
-                    transmit.contents.into(),
-                ));
+        self.network.step_with(MS, |datagram| {
+            let (length, is_data) = (datagram.contents.len(), datagram.is_paced);
+            assert!(datagram.dont_fragment || length <= BASE);
+            observed.probes += usize::from(datagram.dont_fragment && !is_data);
+            if length + HEADERS > self.mtu {
+                observed.dropped_bundles += usize::from(is_data);
+                return false;
             }
-        }
+            observed.longest = observed.longest.max(if is_data { length } else { 0 });
+            true
+        });
     }
 }
 

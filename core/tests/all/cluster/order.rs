@@ -39,8 +39,8 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 /// The first bytes of the unread messages.
-fn take(nodes: &mut Nodes, node: usize, id: SubscriptionId) -> Vec<u8> {
-    let all = iter::from_fn(|| nodes.all[node].poll_subscription(nodes.now, id));
+fn take(nodes: &mut Network, node: usize, id: SubscriptionId) -> Vec<u8> {
+    let all = iter::from_fn(|| nodes.endpoints[node].poll_subscription(nodes.now, id));
     Vec::from_iter(all.map(|it| match it {
         Delivery::Message { payload, .. } => payload[0],
         gap => panic!("{gap:?}"),
@@ -48,11 +48,11 @@ fn take(nodes: &mut Nodes, node: usize, id: SubscriptionId) -> Vec<u8> {
 }
 
 /// Nodes that pace and relay for as few as two subscribers. Node 0 is ready to publish.
-fn paced_nodes() -> Nodes {
+fn paced_nodes() -> Network {
     let mut config = Config::default();
     (config.limits.shrink_services, config.pacing_interval) = (1, 200 * MS);
-    let mut nodes = Nodes::new(NODES, &config);
-    nodes.until(|it| it.all[0].publish(it.now, "other", "").is_ok());
+    let mut nodes = joined(NODES, &config);
+    nodes.until(|it| it.endpoints[0].publish(it.now, "other", "").is_ok());
     nodes
 }
 
@@ -66,7 +66,7 @@ proptest! {
     ) {
         let (mut nodes, mut readers) = (paced_nodes(), Vec::new());
         for (number, step) in (0_u8..).zip(first.into_iter().chain(later)) {
-            let (publisher, now) = (&mut nodes.all[0], nodes.now);
+            let (publisher, now) = (&mut nodes.endpoints[0], nodes.now);
             let mut published = None;
             match step {
                 Step::Publish { topic, length, overflow } => {
@@ -79,16 +79,16 @@ proptest! {
                     published = result.is_ok().then_some(Subject::new(&topic)?);
                 }
                 Step::Subscribe(node, pattern) => {
-                    let id = nodes.all[node].subscribe(now, &pattern)?;
-                    nodes.until(|it| it.all[node].is_established(id));
+                    let id = nodes.endpoints[node].subscribe(now, &pattern)?;
+                    nodes.until(|it| it.endpoints[node].is_established(id));
                     readers.push((node, id, Pattern::new(&pattern)?, Vec::new()));
                 }
                 Step::UnsubscribeOldest if !readers.is_empty() => {
                     let (node, id, _, expected) = readers.remove(0);
                     prop_assert!(expected.starts_with(&take(&mut nodes, node, id)));
-                    nodes.all[node].unsubscribe(now, id);
+                    nodes.endpoints[node].unsubscribe(now, id);
                 }
-                _ => nodes.pass(MS),
+                _ => nodes.step(MS),
             }
             for (_, _, pattern, expected) in &mut readers {
                 expected.extend(published.iter().filter(|it| pattern.matches(it)).map(|_| number));
@@ -106,17 +106,17 @@ fn a_pause_gets_no_allowance_if_a_second_pattern_would_lose_its_order() {
     for (second, expected) in [("b", Ok(2)), ("*", Err(ServiceError::Blocked))] {
         let mut nodes = paced_nodes();
         let mut subscribe = |node: usize, pattern| {
-            let id = nodes.all[node].subscribe(nodes.now, pattern).expect("it is valid");
-            nodes.until(|it| it.all[node].is_established(id));
+            let id = nodes.endpoints[node].subscribe(nodes.now, pattern).expect("it is valid");
+            nodes.until(|it| it.endpoints[node].is_established(id));
             id
         };
         let (slow, prompt) = (subscribe(1, "a"), subscribe(2, "a"));
-        assert_eq!(nodes.all[0].publish(nodes.now, "a", vec![0; 600_000]), Ok(2));
+        assert_eq!(nodes.endpoints[0].publish(nodes.now, "a", vec![0; 600_000]), Ok(2));
         nodes.until(|it| !take(it, 2, prompt).is_empty());
-        nodes.all[1].subscribe(nodes.now, second).expect("it is valid");
+        nodes.endpoints[1].subscribe(nodes.now, second).expect("it is valid");
         nodes.wait(1500 * MS);
-        assert!(nodes.all[1].is_behind(slow));
-        assert_eq!(nodes.all[0].publish(nodes.now, "a", "x"), expected);
-        assert_eq!(nodes.all[0].publish(nodes.now, "b", "x"), Ok(1));
+        assert!(nodes.endpoints[1].is_behind(slow));
+        assert_eq!(nodes.endpoints[0].publish(nodes.now, "a", "x"), expected);
+        assert_eq!(nodes.endpoints[0].publish(nodes.now, "b", "x"), Ok(1));
     }
 }

@@ -49,13 +49,15 @@ fn transfer(is_encrypted: bool, length: usize, fates: &[Fate], receive: Receive)
     if is_encrypted {
         builder = builder.keys(KeyRing::new(Key::from_bytes([7; 32])));
     }
-    let mut nodes = Nodes::new(0, &Config::default());
+    let mut nodes = joined(0, &Config::default());
     [builder.clone(), builder].into_iter().for_each(|builder| _ = nodes.add(builder));
     nodes.wait(3000 * MS);
-    let subscription = nodes.all[1].subscribe(nodes.now, "topic").expect("the pattern is valid");
+    let subscription =
+        nodes.endpoints[1].subscribe(nodes.now, "topic").expect("the pattern is valid");
     nodes.wait(7000 * MS);
 
-    let Nodes { mut all, mut now, .. } = nodes;
+    // A `Network` passes datagrams singly, so this loop carries the batches.
+    let Network { endpoints: mut all, mut now, .. } = nodes;
     let mut fates = fates.iter();
     let mut transcript = Transcript::default();
     let mut unpublished = payloads(length).into_iter().peekable();

@@ -8,12 +8,16 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_contract::{CallId, Epoch, SocketPeer};
 use rumormill_core::cluster::hosting::{ProtocolCommit, ProtocolError, RecoveryError};
+use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder, NotReady, Output, StartError};
 
 use super::ledger::{Ledger, Op};
 use crate::support::secs;
 
 const MS: Duration = Duration::from_millis(1);
+
+const NODE: usize = 0;
+const WITNESS: usize = 1;
 
 type Disk = BTreeMap<String, Vec<u8>>;
 
@@ -28,9 +32,7 @@ fn recover<const FORMAT: u32>(disk: Disk, now: Duration) -> Result<Endpoint, Sta
 }
 
 struct World {
-    now: Duration,
-    node: Endpoint,
-    witness: Endpoint,
+    network: Network,
     disk: Disk,
     unsynced: Option<ProtocolCommit>,
     /// The greatest total that the node has revealed in an answer, in a notice and in a message.
@@ -40,11 +42,13 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let (now, disk, unsynced, revealed, answers) = Default::default();
+        let (disk, unsynced, revealed, answers) = Default::default();
+        let mut network = Network::new(0);
         let witness = Endpoint::builder().protocol("ledger", 1, Ledger::<0>::default());
-        let witness = start(witness, 1, now).expect("valid settings");
-        let node = recover::<1>(Disk::new(), now).expect("an empty disk");
-        let mut world = Self { now, node, witness, disk, unsynced, revealed, answers };
+        let witness = start(witness, 1, network.now).expect("valid settings");
+        let node = recover::<1>(Disk::new(), network.now).expect("an empty disk");
+        network.endpoints = vec![node, witness];
+        let mut world = Self { network, disk, unsynced, revealed, answers };
         world.settle();
         world
     }
@@ -53,7 +57,8 @@ impl World {
         for _ in 0..1000 {
             self.pass(10 * MS);
             self.sync(Ok(()));
-            if self.node.are_protocols_established() && self.node.readiness().is_ok() {
+            let node = &self.network.endpoints[NODE];
+            if node.are_protocols_established() && node.readiness().is_ok() {
                 return;
             }
         }
@@ -61,11 +66,11 @@ impl World {
     }
 
     fn pass(&mut self, time: Duration) {
-        self.now += time;
-        let Self { now, node, witness, revealed: [answered, notified, heard], .. } = self;
-        node.handle_timeout(*now);
-        witness.handle_timeout(*now);
-        while let Some(output) = node.poll(*now) {
+        let Self { network, revealed: [answered, notified, heard], .. } = self;
+        network.now += time;
+        network.endpoints.iter_mut().for_each(|it| it.handle_timeout(network.now));
+        let node = &mut network.endpoints[NODE];
+        while let Some(output) = node.poll(network.now) {
             match output {
                 Output::ProtocolCommit(commit) => assert!(self.unsynced.replace(commit).is_none()),
                 Output::Answer(_, call) => {
@@ -83,19 +88,19 @@ impl World {
                 _ => {}
             }
         }
-        let deliver = |from: &mut Endpoint, to: &mut Endpoint| {
-            let source = from.id().address();
-            while let Some(transmit) = from.poll_transmit(1) {
-                to.handle_datagram(*now, source, &mut transmit.contents.to_vec());
-            }
-        };
-        deliver(node, witness);
-        deliver(witness, node);
+        network.transmit(NODE, |_| true);
+        network.transmit(WITNESS, |_| true);
+        let witness = &network.endpoints[WITNESS];
         *heard = witness.protocol::<Ledger<0>>("ledger").expect("it is hosted").heard;
     }
 
     fn call(&mut self, op: Op) -> Result<CallId, ProtocolError> {
-        self.node.protocol_call::<Ledger>(self.now, "ledger", &op, secs(60))
+        self.network.endpoints[NODE].protocol_call::<Ledger>(
+            self.network.now,
+            "ledger",
+            &op,
+            secs(60),
+        )
     }
 
     /// Writes the pending commit to the disk, and reports `result` to the node, even if that is an
@@ -103,12 +108,12 @@ impl World {
     fn sync(&mut self, result: Result<(), String>) {
         if let Some(commit) = self.unsynced.take() {
             self.disk.extend(commit.records);
-            self.node.protocol_commit_finished(self.now, result);
+            self.network.endpoints[NODE].protocol_commit_finished(self.network.now, result);
         }
     }
 
     fn total(&self) -> u64 {
-        self.node.protocol::<Ledger>("ledger").expect("it is hosted").total
+        self.network.endpoints[NODE].protocol::<Ledger>("ledger").expect("it is hosted").total
     }
 }
 
@@ -122,19 +127,23 @@ fn power_failures(lies: bool) -> (u32, [u32; 3]) {
             let op = Op::Add(random.random_range(0..2));
             match random.random_range(0..20) {
                 0..4 => drop(world.call(op)),
-                4..8 => {
-                    drop(world.node.protocol_request::<Ledger>(world.now, "ledger", &(None, op)))
-                }
+                4..8 => drop(world.network.endpoints[NODE].protocol_request::<Ledger>(
+                    world.network.now,
+                    "ledger",
+                    &(None, op),
+                )),
                 8..11 => world.sync(Ok(())),
                 11..13 if world.unsynced.take().is_some() => {
                     let result = if lies { Ok(()) } else { Err("it is full".into()) };
-                    world.node.protocol_commit_finished(world.now, result);
+                    world.network.endpoints[NODE]
+                        .protocol_commit_finished(world.network.now, result);
                 }
                 _ => world.pass(300 * MS),
             }
         }
         let before = world.total();
-        world.node = recover::<1>(world.disk.clone(), world.now).expect("its own records");
+        world.network.endpoints[NODE] =
+            recover::<1>(world.disk.clone(), world.network.now).expect("its own records");
         losses += u32::from(world.total() < before);
         for (count, revealed) in broken.iter_mut().zip(world.revealed) {
             *count += u32::from(world.total() < revealed);
@@ -189,7 +198,7 @@ fn a_disk_that_hangs_holds_a_bounded_output_and_clears_readiness() {
         world.pass(100 * MS);
     }
     assert!((1000..4000).contains(&accepted) && world.revealed == [0; 3], "{accepted}");
-    assert_eq!(world.node.readiness(), Err(NotReady::StoreFailed));
+    assert_eq!(world.network.endpoints[NODE].readiness(), Err(NotReady::StoreFailed));
     (0..50).for_each(|_| world.settle());
     assert_eq!((world.answers, world.revealed), (accepted, [accepted, 0, accepted]));
 }
@@ -198,11 +207,11 @@ fn a_disk_that_hangs_holds_a_bounded_output_and_clears_readiness() {
 fn a_node_that_leaves_waits_for_its_disk() {
     let mut world = World::new();
     world.call(Op::Add(7)).expect("capacity");
-    world.node.leave_within(world.now, secs(60));
+    world.network.endpoints[NODE].leave_within(world.network.now, secs(60));
     (0..30).for_each(|_| world.pass(100 * MS));
     world.sync(Ok(()));
     (0..30).for_each(|_| world.pass(100 * MS));
-    assert_eq!((world.revealed, world.node.poll_timeout()), ([7, 0, 7], None));
+    assert_eq!((world.revealed, world.network.endpoints[NODE].poll_timeout()), ([7, 0, 7], None));
 }
 
 proptest! {

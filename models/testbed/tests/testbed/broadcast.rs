@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::{Config, Warning};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::workloads::{LOCAL, finish, local, message, saturate, send};
-use rumormill_testbed::{Bottleneck, Testbed};
 
 const MEBIBYTE: usize = 1 << 20;
 const AT_ONCE: Duration = Duration::ZERO;
@@ -23,10 +24,10 @@ fn assert_delivers(testbed: &mut Testbed, deliveries: u64) {
 #[ignore = "slow; `.ci/full slow` runs it"]
 fn thirty_senders_miss_nothing_under_loss() {
     let mut testbed = local(30, 1);
-    testbed.network.loss = 0.01;
+    testbed.network.conditions.loss = 0.01;
     send(&mut testbed, 0..30, 3000, 1000, ms(1));
     assert_delivers(&mut testbed, 30 * 29 * 3000);
-    assert!(testbed.record.lost > 0);
+    assert!(testbed.network.traffic.lost > 0);
 }
 
 #[test]
@@ -81,7 +82,7 @@ fn a_member_that_stops_reading_or_crashes_harms_no_other() {
 fn a_member_that_joins_under_load_misses_no_later_message() {
     let mut testbed = Testbed::new(4, &Config::default(), ms(10), 4);
     // The stream must outlast the join.
-    testbed.network.uplink = Some(Bottleneck { rate: 200e6, queue: ms(50) });
+    testbed.network.conditions.uplink = Some(Bottleneck::new(200e6, ms(50)));
     send(&mut testbed, 1..2, 40, MEBIBYTE, AT_ONCE);
     testbed.run_until(ms(60_000), |it| it.sent(1) > 15);
     testbed.start(&Config::default());
@@ -98,7 +99,7 @@ fn the_survivors_of_an_origin_have_the_same_messages_and_report_the_incomplete_o
     let mut incomplete = 0;
     for seed in 0..6 {
         let mut testbed = local(10, seed);
-        testbed.network.loss = 0.02;
+        testbed.network.conditions.loss = 0.02;
         send(&mut testbed, 0..1, 20, MEBIBYTE, AT_ONCE);
         testbed.run_for(ms(300 + 77 * seed));
         testbed.crash(0);
@@ -115,13 +116,13 @@ fn the_survivors_of_an_origin_have_the_same_messages_and_report_the_incomplete_o
 
 #[test]
 fn senders_share_a_link_without_flooding_it() {
-    let (testbed, rates) = saturate(8, Bottleneck { rate: 2e6, queue: ms(250) }, ms(20));
-    let record = testbed.record;
+    let (testbed, rates) = saturate(8, Bottleneck::new(2e6, ms(250)), ms(20));
+    let traffic = testbed.network.traffic;
     assert!(
-        (1..record.offered / 20).contains(&record.dropped),
+        (1..traffic.offered / 20).contains(&traffic.dropped),
         "{} of {}",
-        record.dropped,
-        record.offered
+        traffic.dropped,
+        traffic.offered
     );
     assert!(rates.iter().all(|rate| *rate > 2e6 / 8.0 / 3.0), "{rates:?}");
 }
@@ -129,7 +130,7 @@ fn senders_share_a_link_without_flooding_it() {
 #[test]
 fn a_path_that_drops_large_packets_carries_fragments_and_is_named() {
     let mut testbed = local(3, 5);
-    testbed.network.mtu = Some(1100);
+    testbed.impair(0, Impairment::default().mtu(1100));
     for length in [5000, 5, MEBIBYTE] {
         testbed.send(1, message(length));
     }
@@ -149,7 +150,11 @@ fn an_idle_node_sends_at_most_five_datagrams_a_second_and_knows_its_round_trips(
     testbed.run_for(ms(5000));
     testbed.reset();
     testbed.run_for(ms(60_000));
-    assert!(testbed.record.datagrams <= 5 * 30 * 60, "{}", testbed.record.datagrams);
+    assert!(
+        testbed.network.traffic.datagrams <= 5 * 30 * 60,
+        "{}",
+        testbed.network.traffic.datagrams
+    );
     let rtt = |node| testbed.endpoint(0).rtt(testbed.endpoint(node).id());
     assert!((1..30).all(|node| rtt(node).is_some_and(|rtt| rtt.abs_diff(2 * LOCAL) < LOCAL / 10)));
 }

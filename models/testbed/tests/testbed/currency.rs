@@ -6,9 +6,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::{Config, Endpoint, Stale};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::workloads::{local, message};
-use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(50);
@@ -16,8 +17,8 @@ const SEEDS: Range<u64> = 0..8;
 
 /// A link of this many bits per second in each direction.
 fn link(rate: f64) -> Impairment {
-    let link = Some(Bottleneck { rate, queue: SECOND / 10 });
-    Impairment { downlink: link, uplink: link, delay: SECOND / 50, ..Impairment::default() }
+    let link = Bottleneck::new(rate, SECOND / 10);
+    Impairment::default().downlink(link).uplink(link).delay(SECOND / 50)
 }
 
 fn put(key: u64, length: usize) -> Write {
@@ -57,7 +58,7 @@ fn return_after_outage(
     is_stale: fn(&Endpoint) -> bool,
 ) -> Duration {
     let absent = size - 1;
-    testbed.impair(absent, Impairment { loss: 1.0, ..link });
+    testbed.impair(absent, link.loss(1.0));
     testbed.run_for(15 * SECOND);
     testbed.write(0, (0..100).map(|key| put(key, 10_000)));
     testbed.run_for(5 * SECOND);
@@ -235,8 +236,8 @@ fn a_skipped_replica_is_marked_within_a_second_and_a_half() {
         for seed in SEEDS {
             let mut testbed = fresh_cluster(size, seed);
             // With a long queue, the link drops no poll.
-            let link = Some(Bottleneck { rate: 4e6, queue: SECOND });
-            testbed.impair(slow, Impairment { downlink: link, ..Impairment::default() });
+            let link = Bottleneck::new(4e6, SECOND);
+            testbed.impair(slow, Impairment::default().downlink(link));
             testbed.write(0, (0..500).map(|key| put(key, 10_000)));
             testbed.run_for(SECOND * 3 / 2 + SECOND / 5);
             let freshness = testbed.endpoint(slow).map_freshness();
@@ -251,7 +252,7 @@ fn delay_beside_imports(size: usize, importers: usize, rate: f64, seed: u64) -> 
     let (writer, replica) = (size - 2, size - 1);
     let mut testbed = fresh_cluster(size, seed);
     (0..importers).for_each(|node| testbed.impair(node, link(rate)));
-    testbed.network.blocked.extend([(writer, replica), (replica, writer)]);
+    testbed.network.conditions.blocked.extend([(writer, replica), (replica, writer)]);
     let mut imported = 0;
     let mut missing = VecDeque::new();
     let mut delay = Duration::ZERO;
@@ -296,7 +297,7 @@ fn a_replica_on_a_slow_link_keeps_its_source() {
     for seed in SEEDS {
         let mut testbed = fresh_cluster(5, seed);
         testbed.impair(SLOW, link(256e3));
-        testbed.network.blocked.extend([(SLOW, WRITER), (WRITER, SLOW)]);
+        testbed.network.conditions.blocked.extend([(SLOW, WRITER), (WRITER, SLOW)]);
         testbed.run_for(10 * SECOND);
         testbed.write(WRITER, (0..25).map(|key| put(key, 10_000)));
         let start = testbed.now();

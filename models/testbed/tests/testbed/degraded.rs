@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use rumormill_core::cluster::MemberState;
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::Bottleneck;
+use rumormill_testbed::Testbed;
 use rumormill_testbed::workloads::{finish, local, send};
-use rumormill_testbed::{Bottleneck, Testbed};
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -15,7 +16,7 @@ const fn ms(count: u64) -> Duration {
 fn an_import_fills_a_link_with_a_deep_queue_and_its_member_stays_live() {
     for rate in [8e6, 2e6, 256e3] {
         let mut testbed = local(5, 1);
-        testbed.network.bottleneck = Some(Bottleneck { rate, queue: ms(60_000) });
+        testbed.set_bottleneck(Bottleneck::new(rate, ms(60_000)));
         let (begun, slow) = (testbed.now(), testbed.endpoint(0).id());
         // The values take the link for ten seconds.
         let keys = (10.0 * rate / 8.0 / 10_000.0) as u32;
@@ -36,7 +37,7 @@ fn an_import_fills_a_link_with_a_deep_queue_and_its_member_stays_live() {
         let time = testbed.now() - begun;
         println!("{rate} bit/s: {time:.1?}");
         // Anti-entropy fetches again what still waits at the writer.
-        assert!((ms(10_000)..ms(30_000)).contains(&time) && testbed.record.dropped == 0);
+        assert!((ms(10_000)..ms(30_000)).contains(&time) && testbed.network.traffic.dropped == 0);
     }
 }
 
@@ -46,7 +47,7 @@ fn a_longer_route_is_not_taken_for_a_queue_for_long() {
         let mut testbed = Testbed::new(2, &Default::default(), first_delay, 1);
         send(&mut testbed, 0..1, 10, 1000, ms(10));
         let begun = testbed.now();
-        testbed.network.delay = ms(200);
+        testbed.network.conditions.delay = ms(200);
         send(&mut testbed, 0..1, 30, 100_000, ms(0));
         finish(&mut testbed);
         testbed.now() - begun
@@ -58,7 +59,7 @@ fn a_longer_route_is_not_taken_for_a_queue_for_long() {
 /// 100 kB a second to twelve members, for a minute. Node 0 is degraded, and forwards to others at first.
 #[test]
 fn a_broadcast_waits_for_a_degraded_member_but_the_others_miss_nothing() {
-    let slow_link = Some(Bottleneck { rate: 128e3, queue: ms(200) });
+    let slow_link = Bottleneck::new(128e3, ms(200));
     for fault in ["no fault", "a crash", "a stopped reader", "128 kbit/s"] {
         let mut testbed = local(12, 1);
         send(&mut testbed, 1..12, 1, 10, ms(1000));
@@ -70,7 +71,7 @@ fn a_broadcast_waits_for_a_degraded_member_but_the_others_miss_nothing() {
         match fault {
             "a crash" => testbed.crash(0),
             "a stopped reader" => testbed.read_slowly(0, ms(1_000_000)),
-            "128 kbit/s" => testbed.network.bottleneck = slow_link,
+            "128 kbit/s" => testbed.set_bottleneck(slow_link),
             _ => {}
         }
         let mut behind = 0;

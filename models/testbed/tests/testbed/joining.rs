@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::{Config, Endpoint, ForwardSecrecy};
 use rumormill_protocols::keys::{Key, KeyRing};
 use rumormill_testbed::workloads::LOCAL;
-use rumormill_testbed::{Bottleneck, Impairment, Testbed, id};
+use rumormill_testbed::{Testbed, id};
 
 const SEED: usize = 0;
 
-const GIGABIT: Bottleneck = Bottleneck { rate: 1e9, queue: Duration::from_millis(50) };
+const GIGABIT: Bottleneck = Bottleneck::new(1e9, Duration::from_millis(50));
 
 fn start(testbed: &mut Testbed, node: usize) {
     let mut config = Config::default();
@@ -27,7 +28,7 @@ fn start(testbed: &mut Testbed, node: usize) {
 fn join_at_once(size: usize) {
     let mut testbed = Testbed::of([], LOCAL, 1);
     start(&mut testbed, SEED);
-    testbed.impair(SEED, Impairment { uplink: Some(GIGABIT), ..Impairment::default() });
+    testbed.impair(SEED, Impairment::default().uplink(GIGABIT));
     testbed.run_for(Duration::from_secs(10));
     testbed.reset();
 
@@ -41,8 +42,8 @@ fn join_at_once(size: usize) {
     println!(
         "{size} nodes: {:?}; the seed sends {:.1} MB, and all nodes {:.1} MB",
         testbed.now() - begun,
-        testbed.record.sent_by(SEED) as f64 / 1e6,
-        testbed.record.bytes as f64 / 1e6,
+        testbed.network.traffic.sent_by(SEED) as f64 / 1e6,
+        testbed.network.traffic.bytes as f64 / 1e6,
     );
 }
 

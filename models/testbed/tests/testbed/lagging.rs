@@ -3,11 +3,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Config, Endpoint};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::load::zoned;
 use rumormill_testbed::workloads::LOCAL;
-use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const STEP: Duration = millis(10);
 
@@ -20,16 +21,16 @@ const fn millis(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-fn link(rate: f64) -> Option<Bottleneck> {
-    Some(Bottleneck { rate, queue: millis(50) })
+fn link(rate: f64) -> Bottleneck {
+    Bottleneck::new(rate, millis(50))
 }
 
 fn slow(rate: f64) -> Impairment {
-    Impairment { downlink: link(rate), ..Impairment::default() }
+    Impairment::default().downlink(link(rate))
 }
 
 fn lossy(loss: f64) -> Impairment {
-    Impairment { loss, ..Impairment::default() }
+    Impairment::default().loss(loss)
 }
 
 fn announced(_: usize) -> Config {
@@ -87,7 +88,7 @@ impl Feed {
             Reader { node, id, pace: usize::MAX, next: 0, missed: 0, delay: Duration::ZERO }
         }));
         testbed.run_for(millis(1000));
-        testbed.network.uplink = link(100e6);
+        testbed.network.conditions.uplink = Some(link(100e6));
         let (overflow, due, waiting) = Default::default();
         Self { testbed, length: 1000, overflow, due, waiting, readers }
     }
@@ -160,7 +161,7 @@ impl Feed {
     }
 
     fn copies(&self) -> f64 {
-        self.testbed.record.sent_by(0) as f64 / (self.due.len() * self.length) as f64
+        self.testbed.network.traffic.sent_by(0) as f64 / (self.due.len() * self.length) as f64
     }
 
     /// The numbers of subscribers that the publisher names as lagging, and as skipped.
@@ -191,7 +192,7 @@ fn a_crash_delays_only_those_below_a_relay() {
 
 #[test]
 fn a_slow_subscriber_delays_no_other_and_misses_nothing() {
-    for impairment in [Impairment { delay: millis(1500), ..Impairment::default() }, slow(128e3)] {
+    for impairment in [Impairment::default().delay(millis(1500)), slow(128e3)] {
         let mut feed = Feed::new(12, zoned);
         feed.stream(100, 1000);
         feed.testbed.impair(LEAF, impairment);
@@ -218,7 +219,7 @@ fn a_subscriber_that_fills_its_uplink_misses_nothing() {
 #[test]
 fn a_lossy_zone_delays_no_other() {
     let mut feed = Feed::new(12, zoned);
-    feed.testbed.network.delay = millis(2);
+    feed.testbed.network.conditions.delay = millis(2);
     (2..12).step_by(3).for_each(|node| feed.testbed.impair(node, lossy(0.3)));
     feed.stream(100, 20_000);
     assert!(feed.delay(|it| it % 3 != 2) <= millis(100));
@@ -238,7 +239,7 @@ fn a_slow_relay_is_bypassed() {
 #[test]
 fn a_publisher_that_was_cut_off_keeps_its_tree() {
     let mut feed = Feed::new(18, zoned);
-    feed.testbed.network.uplink = link(10e6);
+    feed.testbed.network.conditions.uplink = Some(link(10e6));
     feed.stream(250, 2000);
     feed.cut_off(0, 250, 1000);
     feed.stream(250, 8000);

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use rumormill_core::cluster::endpoint::mechanisms::used_by;
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::{Config, Requirement};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::announcing::{Announcers, Figures, Service, lingering};
 use rumormill_testbed::workloads::{LOCAL, finish, message};
-use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const MS: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -52,7 +53,7 @@ fn print(figures: &Figures) {
 fn check_targets(service: Service, size: usize, datagrams: f64, crossings: f64) {
     let mut announcers = Announcers::local(service, size, LINGER, 1);
     let clean = announcers.measure(30 * SECOND);
-    announcers.testbed.network.loss = 0.01;
+    announcers.testbed.network.conditions.loss = 0.01;
     let lossy = announcers.measure(30 * SECOND);
     println!("{service:?}, {size} nodes");
     [&clean, &lossy].into_iter().for_each(print);
@@ -131,21 +132,21 @@ fn check_that_senders_go_round(fault: fn(&mut Testbed, usize)) {
 #[test]
 fn the_senders_go_round_a_slow_collector() {
     check_that_senders_go_round(|testbed, collector| {
-        testbed.impair(collector, Impairment { delay: 300 * MS, ..Impairment::default() });
+        testbed.impair(collector, Impairment::default().delay(300 * MS));
     });
 }
 
 #[test]
 fn the_senders_go_round_a_lossy_collector() {
     check_that_senders_go_round(|testbed, collector| {
-        testbed.impair(collector, Impairment { loss: 0.3, ..Impairment::default() });
+        testbed.impair(collector, Impairment::default().loss(0.3));
     });
 }
 
 #[test]
 fn the_senders_go_round_a_collector_that_some_cannot_reach() {
     check_that_senders_go_round(|testbed, collector| {
-        testbed.network.blocked.extend((0..SIZE / 3).map(|node| (node, collector)));
+        testbed.network.conditions.blocked.extend((0..SIZE / 3).map(|node| (node, collector)));
     });
 }
 
@@ -154,9 +155,9 @@ fn a_bad_relay_becomes_a_leaf() {
     in_each_cluster(|mut cluster| {
         let collector = collector(&cluster.testbed);
         let others = (0..SIZE).filter(|node| *node != collector);
-        let relay = others.max_by_key(|node| cluster.testbed.record.sent_by(*node));
+        let relay = others.max_by_key(|node| cluster.testbed.network.traffic.sent_by(*node));
         let relay = relay.expect("there are nodes");
-        cluster.testbed.impair(relay, Impairment { delay: 300 * MS, ..Impairment::default() });
+        cluster.testbed.impair(relay, Impairment::default().delay(300 * MS));
         let (during, after) = (cluster.measure(5 * SECOND), cluster.measure(15 * SECOND));
         let [during, after] = [during, after].map(|it| it.without(relay));
         [&during, &after].into_iter().for_each(print);
@@ -290,8 +291,8 @@ fn a_replica_that_is_slower_than_all_writers_together_is_marked() {
         let lags = |it: &Announcers, node| it.testbed.endpoint(node).map_status().lagging;
         cluster.length = 1000;
         cluster.pace = SECOND / 4;
-        let downlink = Some(Bottleneck { rate, queue: 100 * MS });
-        cluster.testbed.impair(slow, Impairment { downlink, ..Impairment::default() });
+        let downlink = Bottleneck::new(rate, 100 * MS);
+        cluster.testbed.impair(slow, Impairment::default().downlink(downlink));
         cluster.run_for(3 * SECOND);
         for _ in 0..200 {
             assert_eq!(Vec::from_iter((0..SIZE).filter(|node| lags(&cluster, *node))), [slow]);
@@ -305,8 +306,8 @@ fn a_replica_that_is_slower_than_all_writers_together_is_marked() {
 
 /// A link of this many bits per second in each direction.
 fn thin(rate: f64) -> Impairment {
-    let link = Some(Bottleneck { rate, queue: 200 * MS });
-    Impairment { uplink: link, downlink: link, ..Impairment::default() }
+    let link = Bottleneck::new(rate, 200 * MS);
+    Impairment::default().uplink(link).downlink(link)
 }
 
 /// Runs for this time. Returns the share of the updates of the `senders` that have lingered.
@@ -383,7 +384,7 @@ fn neither_loss_nor_long_links_end_lingering() {
         let configs = (0..SIZE).map(|node| lingering(node, LINGER)).collect();
         let mut cluster = Announcers::new(Service::Map, configs, delay, 1);
         cluster.length = length;
-        cluster.testbed.network.loss = loss;
+        cluster.testbed.network.conditions.loss = loss;
         let share = lingering_share(&mut cluster, &Vec::from_iter(0..SIZE), 20 * SECOND);
         assert!(share >= 1.0, "{delay:?}: {share}");
     }
@@ -398,7 +399,9 @@ fn slow_members_end_no_lingering_of_the_others() {
         let members = Vec::from_iter((1..=SIZE).map(|offset| (collector + offset) % SIZE));
         let (slow, healthy) = members.split_at(3);
         for node in slow {
-            cluster.testbed.impair(*node, Impairment { uplink: None, ..thin(128e3) });
+            cluster
+                .testbed
+                .impair(*node, Impairment::default().downlink(Bottleneck::new(128e3, 200 * MS)));
         }
         let share = lingering_share(&mut cluster, healthy, 20 * SECOND);
         assert!(share >= 1.0, "seed {seed}: {share}");
@@ -409,7 +412,7 @@ fn slow_members_end_no_lingering_of_the_others() {
 fn broadcasts_go_on_for_longer_than_the_stores_last() {
     let mut cluster = Announcers::local(Service::Broadcast, 6, LINGER, 1);
     cluster.pace = 20 * MS;
-    cluster.testbed.network.loss = 0.01;
+    cluster.testbed.network.conditions.loss = 0.01;
     let figures = cluster.measure(200 * SECOND);
     print(&figures);
     assert!(figures.delay(0.99) <= TIMELY && cluster.testbed.record.missed == 0);

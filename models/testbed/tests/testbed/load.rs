@@ -14,7 +14,7 @@ const SIZE: usize = 24;
 
 /// The nodes to which this one has sent at least half of `count` messages.
 fn children(testbed: &Testbed, node: usize, count: usize) -> Vec<usize> {
-    let links = testbed.record.links.range((node, 0)..(node + 1, 0));
+    let links = testbed.network.traffic.links.range((node, 0)..(node + 1, 0));
     links
         .filter(|(_, bytes)| **bytes as usize > count * LENGTH / 2)
         .map(|(link, _)| link.1)
@@ -38,10 +38,13 @@ fn survives_a_crashed_relay_and_loss(service: Service) {
     let relay = children(&transfer.testbed, 0, 200)[0];
     assert!(!children(&transfer.testbed, relay, 200).is_empty());
     transfer.testbed.crash(relay);
-    transfer.testbed.network.loss = 0.01;
+    transfer.testbed.network.conditions.loss = 0.01;
     let load = transfer.run(300);
     println!("{service:?}, with a crashed relay: {load}");
-    assert!(transfer.testbed.record.lost > 0 && load.time < Duration::from_secs(10), "{load}");
+    assert!(
+        transfer.testbed.network.traffic.lost > 0 && load.time < Duration::from_secs(10),
+        "{load}"
+    );
 
     transfer.testbed.run_for(Duration::from_secs(10));
     let load = transfer.run(300);

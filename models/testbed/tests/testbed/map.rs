@@ -40,17 +40,17 @@ fn converge(testbed: &mut Testbed) {
 }
 
 fn bytes(testbed: &Testbed) -> u64 {
-    testbed.record.bytes + TAG * testbed.record.datagrams
+    testbed.network.traffic.bytes + TAG * testbed.network.traffic.datagrams
 }
 
 /// All traffic of both nodes from the end of an outage until they agree, without the values.
 fn repair(testbed: &mut Testbed, writes: [Vec<Write>; 2]) -> u64 {
     let values = writes.iter().flatten().filter(|write| write.validate() != Ok(0)).count();
-    testbed.network.loss = 1.0;
+    testbed.network.conditions.loss = 1.0;
     writes.into_iter().enumerate().for_each(|(node, writes)| testbed.write(node, writes));
     testbed.run_for(secs(6));
     assert!(!testbed.has_converged());
-    testbed.network.loss = 0.0;
+    testbed.network.conditions.loss = 0.0;
     testbed.reset();
     let repairs = |it: &Testbed| [0, 1].map(|node| it.endpoint(node).map_status().repairs);
     let before = repairs(testbed);

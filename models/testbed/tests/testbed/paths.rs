@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use rumormill_core::cluster::Config;
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::Bottleneck;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::shapes::Shape;
 use rumormill_testbed::workloads::{finish, message};
-use rumormill_testbed::{Bottleneck, Testbed};
 
 const MS: Duration = Duration::from_millis(1);
 const LENGTH: usize = 10_000;
@@ -66,8 +67,8 @@ fn incarnations(testbed: &Testbed) -> Vec<Option<u64>> {
 fn assert_fills_links(mut step: impl FnMut(&mut Testbed, SubscriptionId) -> u64) {
     let rates = LINKS.map(|(rate, rtt, loss, _)| {
         let (mut testbed, id) = subscribed(2, rtt * MS);
-        testbed.network.bottleneck = Some(Bottleneck { rate: rate * 1e6, queue: 50 * MS });
-        testbed.network.loss = loss;
+        testbed.set_bottleneck(Bottleneck::new(rate * 1e6, 50 * MS));
+        testbed.network.conditions.loss = loss;
         let before = incarnations(&testbed);
         let mut received = 0;
         for _ in 0..10_000 {
@@ -85,7 +86,7 @@ fn assert_fills_links(mut step: impl FnMut(&mut Testbed, SubscriptionId) -> u64)
 fn a_path_shows_its_round_trip_and_its_losses() {
     for loss in [0.0, 0.1] {
         let mut testbed = Testbed::new(2, &Config::default(), 20 * MS, 1);
-        testbed.network.loss = loss;
+        testbed.network.conditions.loss = loss;
         testbed.send(1, message(1_000_000));
         finish(&mut testbed);
         let sender = testbed.endpoint(1);
@@ -152,8 +153,8 @@ fn first_copy(lengths: &[usize], (rate, rtt, loss, _): (f64, u32, f64, f64)) -> 
     let put = |(key, length): (usize, &usize)| Write::put(format!("{key:08}"), message(*length));
     testbed.write(0, lengths.iter().enumerate().map(put));
     testbed.run_for(10_000 * MS);
-    testbed.network.uplink = Some(Bottleneck { rate: rate * 1e6, queue: 50 * MS });
-    testbed.network.loss = loss;
+    testbed.network.conditions.uplink = Some(Bottleneck::new(rate * 1e6, 50 * MS));
+    testbed.network.conditions.loss = loss;
     testbed.start(&Config::default());
     assert!(
         testbed.run_until(10_000 * MS, |it| it.endpoint(1).map_status().repairing_from.is_some())
@@ -189,7 +190,7 @@ fn the_first_copy_of_short_and_long_values_is_pipelined() {
 fn eight_senders_on_one_link_cause_no_suspicion() {
     for queue in [20, 50, 500] {
         let (mut testbed, id) = subscribed(9, 80 * MS);
-        testbed.network.bottleneck = Some(Bottleneck { rate: 10e6, queue: queue * MS });
+        testbed.set_bottleneck(Bottleneck::new(10e6, queue * MS));
         let before = incarnations(&testbed);
         let mut received = 0;
         for _ in 0..300 {
@@ -216,11 +217,11 @@ fn the_widened_windows_of_all_members_fit_into_a_subscription() {
 fn a_widened_window_of_short_messages_is_reported_after_an_outage() {
     let (mut testbed, id) = subscribed(2, 80 * MS);
     warm_up(&mut testbed, 2, id);
-    testbed.network.loss = 1.0;
+    testbed.network.conditions.loss = 1.0;
     let published = publish(&mut testbed, 1, 1);
     assert!(published > 20_000, "{published}");
     testbed.run_for(15_000 * MS);
-    testbed.network.loss = 0.0;
+    testbed.network.conditions.loss = 0.0;
     testbed.run_for(60_000 * MS);
     assert_eq!(read(&mut testbed, id), [0, published]);
 }

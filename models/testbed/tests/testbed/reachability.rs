@@ -28,14 +28,14 @@ enum Trouble {
 impl Trouble {
     fn inject(self, testbed: &mut Testbed, size: usize) {
         let pairs = (0..size).flat_map(|from| (0..size).map(move |to| (from, to)));
-        let network = &mut testbed.network;
+        let conditions = &mut testbed.network.conditions;
         match self {
-            Self::OneWay(from, to) => _ = network.blocked.insert((from, to)),
+            Self::OneWay(from, to) => _ = conditions.blocked.insert((from, to)),
             Self::Deaf(node) => {
-                network.lossy.extend(pairs.filter(|it| it.1 == node).map(|it| (it, 0.3)))
+                conditions.lossy.extend(pairs.filter(|it| it.1 == node).map(|it| (it, 0.3)))
             }
-            Self::Zones => network.blocked.extend(pairs.filter(|(a, b)| a % 3 * (b % 3) == 2)),
-            Self::OnlyShort(from, to) => _ = network.narrow.insert((from, to)),
+            Self::Zones => conditions.blocked.extend(pairs.filter(|(a, b)| a % 3 * (b % 3) == 2)),
+            Self::OnlyShort(from, to) => _ = conditions.narrow.insert((from, to), 1000),
         }
     }
 
@@ -87,7 +87,7 @@ fn is_right(seed: u64, largest: usize, is_troubled: bool) -> bool {
     let inject =
         |testbed: &mut Testbed| trouble.into_iter().for_each(|it| it.inject(testbed, size));
     let mut testbed = Testbed::of([named(0)], LOCAL, seed);
-    testbed.network.loss = 0.01;
+    testbed.network.conditions.loss = 0.01;
     if seed.is_multiple_of(2) {
         inject(&mut testbed);
     }
@@ -132,7 +132,7 @@ fn the_asker_learns_the_direction_of_its_own_blocked_link_and_marks_the_member()
     for (from, to) in [(1, 2), (2, 1)] {
         let mut testbed = Testbed::of((0..4).map(named), LOCAL, 1);
         testbed.run_for(10 * SECOND);
-        testbed.network.blocked.insert((from, to));
+        testbed.network.conditions.blocked.insert((from, to));
         testbed.run_for(30 * SECOND);
         let marks = |testbed: &Testbed| {
             [0, 1].map(|it| testbed.endpoint(it).metrics().indirect_members.len())
@@ -146,7 +146,7 @@ fn the_asker_learns_the_direction_of_its_own_blocked_link_and_marks_the_member()
             "a member was suspected"
         );
 
-        testbed.network.blocked.clear();
+        testbed.network.conditions.blocked.clear();
         testbed.run_for(10 * SECOND);
         assert_eq!(marks(&testbed), [0, 0]);
         assert!(test(&mut testbed, 1).is_healthy());
@@ -161,7 +161,7 @@ fn only_a_node_that_loses_its_probes_marks_itself_and_only_meanwhile() {
     Trouble::Deaf(3).inject(&mut testbed, 5);
     assert!(testbed.run_until(45 * SECOND, |it| marks(it)[3]));
     assert_eq!(marks(&testbed), [false, false, false, true, false]);
-    testbed.network.lossy.clear();
+    testbed.network.conditions.lossy.clear();
     testbed.crash(1);
     testbed.crash(2);
     testbed.run_for(60 * SECOND);
@@ -192,7 +192,7 @@ fn a_large_cluster_is_sampled_at_a_bounded_cost() {
     let mut testbed = local(80, 1);
     let result = test(&mut testbed, 5);
     assert_eq!((result.members.len(), result.unsampled, result.is_healthy()), (64, 16, true));
-    assert!(testbed.record.bytes / 64 < 750_000, "{}", testbed.record.bytes);
+    assert!(testbed.network.traffic.bytes / 64 < 750_000, "{}", testbed.network.traffic.bytes);
 }
 
 #[test]

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::{Config, Stale, Warning};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::load::zoned;
 use rumormill_testbed::steady::Fault;
 use rumormill_testbed::workloads::{LOCAL, local, message};
-use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SECOND: Duration = Duration::from_secs(1);
 const KEYS: u64 = 300;
@@ -83,7 +84,7 @@ fn a_replica_learns_of_its_lag_although_the_last_poll_is_lost() {
     let mut testbed = burst_beside_slow();
     testbed.call(WRITER, |it, now| it.leave_within(now, 2 * SECOND));
     testbed.run_for(SECOND * 3 / 2);
-    testbed.impair(SLOW, Impairment { loss: 1.0, ..Fault::Slow.impairment() });
+    testbed.impair(SLOW, Fault::Slow.impairment().loss(1.0));
     testbed.run_for(SECOND);
     assert_eq!(testbed.endpoint(SLOW).map_freshness(), Err(Stale::MapLagging));
 }
@@ -145,7 +146,7 @@ fn the_last_complete_replica_also_stays_for_a_member_that_is_briefly_silent() {
     let mut testbed = write_beside_slow(local(3, 1));
     drain(&mut testbed, WRITER);
     testbed.run_for(5 * SECOND);
-    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    testbed.impair(SLOW, Impairment::default().loss(1.0));
     drain(&mut testbed, 2);
     testbed.run_for(SECOND * 5 / 2);
     testbed.impair(SLOW, Impairment::default());
@@ -160,7 +161,7 @@ fn the_last_complete_replica_reports_a_member_that_fails_while_it_catches_up() {
     drain(&mut testbed, 2);
     testbed.run_for(10 * SECOND);
     let slow = testbed.endpoint(SLOW).id();
-    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    testbed.impair(SLOW, Impairment::default().loss(1.0));
     assert!(testbed.run_until(60 * SECOND, |it| !it.is_running(2)));
     assert!(keys(&testbed, SLOW) < KEYS);
     let unflushed = testbed.endpoint(2).unflushed().unwrap_or_default();
@@ -172,8 +173,8 @@ fn a_deadline_reports_the_incomplete_replica_which_then_stops_waiting() {
     let mut testbed = write_beside_slow(local(3, 1));
     // With a long queue, the link does not drop the announcements of the leaves. Without them, the
     // slow node would stay stale for another reason: it would see its whole cluster fail.
-    let link = Some(Bottleneck { rate: 256e3, queue: SECOND });
-    testbed.impair(SLOW, Impairment { downlink: link, uplink: link, ..Impairment::default() });
+    let link = Bottleneck::new(256e3, SECOND);
+    testbed.impair(SLOW, Impairment::default().downlink(link).uplink(link));
     testbed.leave(WRITER);
     testbed.leave(2);
     assert!(testbed.run_until(6 * SECOND, |it| !it.is_running(2)));
@@ -209,18 +210,22 @@ fn a_writer_waits_for_a_slow_majority_and_names_it() {
 #[test]
 fn a_zone_that_was_left_behind_fetches_few_copies_from_other_zones() {
     let mut testbed = Testbed::of((0..15).map(zoned), LOCAL, 1);
-    let link = |rate| Some(Bottleneck { rate, queue: SECOND / 20 });
+    let link = |rate| Bottleneck::new(rate, SECOND / 20);
     let is_remote = |node: usize| zoned(node).zone == zoned(SLOW).zone;
     testbed.run_for(10 * SECOND);
-    testbed.network.uplink = link(1e9);
+    testbed.network.conditions.uplink = Some(link(1e9));
     for node in (0..15).filter(|it| is_remote(*it)) {
-        testbed.impair(node, Impairment { downlink: link(10e6), ..Impairment::default() });
+        testbed.impair(node, Impairment::default().downlink(link(10e6)));
     }
     testbed.write(WRITER, (0..800).map(|key| Write::put(key.to_string(), message(LENGTH))));
     assert!(keys(&testbed, SLOW) < 400);
     assert!(testbed.run_until(60 * SECOND, Testbed::has_converged));
-    let entering =
-        testbed.record.links.iter().filter(|((from, to), _)| !is_remote(*from) && is_remote(*to));
+    let entering = testbed
+        .network
+        .traffic
+        .links
+        .iter()
+        .filter(|((from, to), _)| !is_remote(*from) && is_remote(*to));
     let copies = entering.map(|(_, bytes)| *bytes as f64).sum::<f64>() / (800 * LENGTH) as f64;
     assert!(copies < 3.0, "{copies} copies for five members");
 }
@@ -230,7 +235,7 @@ fn a_leaving_node_stays_for_a_replica_that_lacks_the_latest_write_unawares() {
     const LEAVER: usize = 2;
     let mut testbed = local(3, 1);
     testbed.run_for(10 * SECOND);
-    testbed.impair(SLOW, Impairment { loss: 1.0, ..Impairment::default() });
+    testbed.impair(SLOW, Impairment::default().loss(1.0));
     testbed.write(WRITER, [Write::put("key", "value")]);
     assert!(testbed.run_until(SECOND, |it| keys(it, LEAVER) == 1));
     testbed.run_for(SECOND / 100);

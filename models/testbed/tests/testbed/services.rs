@@ -32,7 +32,7 @@ fn bytes(
         testbed.run_for(interval);
     }
     testbed.run_for(millis(2000));
-    testbed.record.bytes
+    testbed.network.traffic.bytes
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn idle_subscriptions_add_no_traffic() {
             last.is_none_or(|id| id.is_ok_and(|id| testbed.endpoint(1).unaware_of(id).is_empty()))
         );
         bytes(&mut testbed, 1, millis(100_000), |_| {});
-        testbed.record.datagrams
+        testbed.network.traffic.datagrams
     });
     assert_eq!(with, without);
 }

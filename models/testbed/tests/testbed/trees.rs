@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::network::{Bottleneck, Impairment};
+use rumormill_testbed::Testbed;
 use rumormill_testbed::load::{Load, Service, Transfer, zoned};
 use rumormill_testbed::steady::Fault;
 use rumormill_testbed::workloads::{finish, local, send};
-use rumormill_testbed::{Bottleneck, Impairment, Testbed};
 
 const SIZE: usize = 24;
 
@@ -115,10 +116,10 @@ fn the_tree_is_planned_again_after_the_crash_of_a_relay() {
     transfer.run(200);
     let relay = children(&transfer.testbed, 0).into_iter().find(|it| it % 3 != 0);
     transfer.testbed.crash(relay.expect("the stream leaves its zone"));
-    transfer.testbed.network.loss = 0.01;
+    transfer.testbed.network.conditions.loss = 0.01;
     transfer.testbed.run_for(ms(10_000));
     let load = transfer.run(300);
-    assert!(transfer.testbed.record.lost > 0 && load.time < ms(3000), "{load}");
+    assert!(transfer.testbed.network.traffic.lost > 0 && load.time < ms(3000), "{load}");
 
     transfer.testbed.run_for(ms(15_000));
     assert_even(transfer.run(2000));
@@ -172,7 +173,7 @@ fn a_member_that_stays_slow_does_not_keep_the_tree_from_being_planned_again() {
 fn a_distant_member_is_a_leaf() {
     let mut testbed = flooded();
     let distant = 1..SIZE / 2;
-    let impairment = Impairment { delay: ms(100), ..Impairment::default() };
+    let impairment = Impairment::default().delay(ms(100));
     distant.clone().for_each(|node| testbed.impair(node, impairment));
     // The origin learns the round trips from its probes.
     testbed.run_for(ms(120_000));
@@ -186,7 +187,7 @@ fn a_distant_member_is_a_leaf() {
 #[test]
 fn a_saturated_stream_keeps_its_planned_tree() {
     let mut transfer = Transfer::new(Service::Broadcast, 15, zoned, 1);
-    transfer.testbed.network.uplink = Some(Bottleneck { rate: 4e6, queue: ms(250) });
+    transfer.testbed.network.conditions.uplink = Some(Bottleneck::new(4e6, ms(250)));
     let load = transfer.run(6000);
     assert!(load.time > ms(30_000));
     assert_even(load);

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::network::Network;
 use rumormill_engine::experiments::Seeds;
 use rumormill_tokio::cluster::Endpoint;
 use rumormill_tokio::cluster::map::{Item, Write};
@@ -44,24 +45,25 @@ pub(super) struct Partition {
 
 impl Partition {
     pub(super) fn run(seed: u64) -> Result<Self> {
-        let mut network = Network::start(seed)?;
-        network.write(0, &Write::put("banner", "sale"))?;
-        network.write(0, &Write::put("color", "grey"))?;
-        network.converge();
-        let before = agreed(&network.nodes);
+        let mut network = start(seed)?;
+        write(&mut network, 0, &Write::put("banner", "sale"))?;
+        write(&mut network, 0, &Write::put("color", "grey"))?;
+        converge(&mut network);
+        let before = agreed(&network.endpoints);
 
-        network.is_split = true;
-        network.write(0, &Write::put("color", "red"))?;
-        network.write(0, &Write::delete("banner"))?;
-        network.pass(APART);
-        network.write(SIDE, &Write::put("color", "blue"))?;
-        network.write(SIDE, &Write::put("limit", "10"))?;
-        network.pass(APART);
-        let (left, right) = (agreed(&network.nodes[..SIDE]), agreed(&network.nodes[SIDE..]));
+        network.conditions.partition(0..SIDE);
+        write(&mut network, 0, &Write::put("color", "red"))?;
+        write(&mut network, 0, &Write::delete("banner"))?;
+        pass(&mut network, APART);
+        write(&mut network, SIDE, &Write::put("color", "blue"))?;
+        write(&mut network, SIDE, &Write::put("limit", "10"))?;
+        pass(&mut network, APART);
+        let (left, right) =
+            (agreed(&network.endpoints[..SIDE]), agreed(&network.endpoints[SIDE..]));
 
-        network.is_split = false;
-        let converged_after = network.converge().map(|time| time.as_secs_f64());
-        let healed = agreed(&network.nodes);
+        network.conditions.heal();
+        let converged_after = converge(&mut network).map(|time| time.as_secs_f64());
+        let healed = agreed(&network.endpoints);
         Ok(Self { nodes: 2 * SIDE, before, left, right, healed, converged_after })
     }
 
@@ -116,61 +118,45 @@ fn agreed(nodes: &[Endpoint]) -> Option<Contents> {
     maps.next().filter(|first: &Contents| maps.all(|map| map == *first))
 }
 
-/// Nodes without sockets. The first is the seed of all.
-struct Network {
-    nodes: Vec<Endpoint>,
-    now: Duration,
-    is_split: bool,
-}
-
 fn address(index: usize) -> SocketAddr {
     ([192, 0, 2, 1], index as u16 + 1).into()
 }
 
-impl Network {
-    fn start(seed: u64) -> Result<Self> {
-        let start = |index| {
-            let mut entropy = [0; 32];
-            entropy[..8]
-                .copy_from_slice(&Seeds::of(seed, "map").of_run(index as u64).to_le_bytes());
-            let id = SocketPeer::new(address(index), Epoch(1));
-            Endpoint::builder().seeds([address(0)]).start(id, &entropy, Duration::ZERO)
-        };
-        let nodes = (0..2 * SIDE).map(start).collect::<Result<_, _>>()?;
-        Ok(Self { nodes, now: Duration::ZERO, is_split: false })
+/// Starts the nodes. The first is the seed of all.
+fn start(seed: u64) -> Result<Network> {
+    let mut network = Network::new(seed);
+    network.conditions.delay = STEP;
+    for index in 0..2 * SIDE {
+        let mut entropy = [0; 32];
+        entropy[..8].copy_from_slice(&Seeds::of(seed, "map").of_run(index as u64).to_le_bytes());
+        let id = SocketPeer::new(address(index), Epoch(1));
+        let node = Endpoint::builder().seeds([address(0)]).start(id, &entropy, network.now)?;
+        network.endpoints.push(node);
     }
+    Ok(network)
+}
 
-    fn write(&mut self, index: usize, write: &Write) -> Result<()> {
-        self.nodes[index].set_system_time(self.now, self.now);
-        Ok(self.nodes[index].map_write(self.now, write)?)
+fn write(network: &mut Network, index: usize, write: &Write) -> Result<()> {
+    network.endpoints[index].set_system_time(network.now, network.now);
+    Ok(network.endpoints[index].map_write(network.now, write)?)
+}
+
+/// Runs the network until all nodes have the same map, and returns how long that took. Returns
+/// `None` if they still differ after `TIMEOUT`.
+fn converge(network: &mut Network) -> Option<Duration> {
+    let start = network.now;
+    while agreed(&network.endpoints).is_none() && network.now < start + TIMEOUT {
+        pass(network, STEP);
     }
+    agreed(&network.endpoints).map(|_| network.now - start)
+}
 
-    /// Runs the network until all nodes have the same map, and returns how long that took. Returns
-    /// `None` if they still differ after `TIMEOUT`.
-    fn converge(&mut self) -> Option<Duration> {
-        let start = self.now;
-        while agreed(&self.nodes).is_none() && self.now < start + TIMEOUT {
-            self.pass(STEP);
-        }
-        agreed(&self.nodes).map(|_| self.now - start)
-    }
-
-    fn pass(&mut self, time: Duration) {
-        let end = self.now + time;
-        while self.now < end {
-            let mut datagrams = Vec::new();
-            for (from, node) in self.nodes.iter_mut().enumerate() {
-                node.handle_timeout(self.now);
-                while let Some(transmit) = node.poll_transmit(1) {
-                    let to = usize::from(transmit.destination.port()) - 1;
-                    datagrams.push((from, to, transmit.contents.to_vec()));
-                }
-            }
-            self.now += STEP;
-            datagrams.retain(|(from, to, _)| !self.is_split || from / SIDE == to / SIDE);
-            for (from, to, mut datagram) in datagrams {
-                self.nodes[to].handle_datagram(self.now, address(from), &mut datagram);
-            }
-        }
+/// Each step begins with the nodes' turns, so that a write leaves at the time at which it was made.
+fn pass(network: &mut Network, time: Duration) {
+    let end = network.now + time;
+    while network.now < end {
+        network.step(Duration::ZERO);
+        network.now += STEP;
+        network.deliver_arrived();
     }
 }

@@ -2,7 +2,7 @@
 //! fuzz target `traffic` shares this module.
 //!
 //! Datagrams travel in *batches*, as between sockets with offload, so the endpoints also join runs of
-//! damaged datagrams.
+//! damaged datagrams. A `Network` has no batches, so this module carries them itself.
 //!
 //! The endpoints have no key, since encryption would stop all damage before it reaches a decoder.
 

@@ -9,7 +9,7 @@ use rumormill_core::cluster::{
     Config, Endpoint, EndpointBuilder, Event, Output, Recipients, Warning,
 };
 
-use super::{MS, Nodes};
+use super::{MS, Nodes, joined};
 
 /// The driver of a lone node. It puts all output aside until it is told to answer.
 struct Driver {
@@ -23,9 +23,9 @@ impl Driver {
         let mut config = Config::default();
         config.name = "a".into();
         config.expected_size = Some(1);
-        let mut nodes = Nodes::new(0, &config);
+        let mut nodes = joined(0, &config);
         nodes.add(builder.config(config));
-        Self { node: nodes.all.remove(0), now: nodes.now, postponed: Vec::new() }
+        Self { node: nodes.endpoints.remove(0), now: nodes.now, postponed: Vec::new() }
     }
 
     fn run(&mut self, seconds: u32) -> Vec<Warning> {

@@ -6,13 +6,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_contract::{Bias, Epoch, SocketPeer};
+use rumormill_core::cluster::network::{Datagram, Network};
 use rumormill_core::cluster::{
     Config, Endpoint, Event, MemberState, NotReady, Outcome, Recipients, Requirement, ServiceError,
     Warning,
 };
 use rumormill_protocols::keys::{Key, KeyRing};
 
-use crate::support::{config, secs};
+use super::{config, secs};
 
 const STEP: Duration = Duration::from_millis(10);
 
@@ -33,27 +34,51 @@ enum Router {
     Closed,
 }
 
+/// For each translated source address: the node that began the flow, and its peer.
+type Flows = BTreeMap<SocketAddr, (usize, usize)>;
+
+/// The receiver of a datagram among `size` nodes, and the source that it sees.
+fn route(
+    routers: &BTreeMap<usize, Router>,
+    flows: &mut Flows,
+    size: usize,
+    datagram: &Datagram,
+) -> Option<(usize, SocketAddr)> {
+    let from = datagram.sender;
+    if let Some(&(initiator, peer)) = flows.get(&datagram.destination) {
+        return (peer == from).then(|| (initiator, address(from)));
+    }
+    let to = (0..size).find(|node| address(*node) == datagram.destination)?;
+    let translated = SocketAddr::from(([198, 51, 100, from as u8], 40_000 + to as u16));
+    match (routers.get(&from), routers.get(&to)) {
+        (_, Some(Router::Closed)) => None,
+        (Some(Router::OneWay), _) => Some((to, translated)),
+        (Some(_), _) | (_, Some(Router::Proxy)) => {
+            flows.insert(translated, (from, to));
+            Some((to, translated))
+        }
+        (None, _) => Some((to, address(from))),
+    }
+}
+
 /// Endpoints, some of them behind routers. Node 0 is the seed of the others.
-struct Network {
-    nodes: Vec<Endpoint>,
+struct Site {
+    network: Network,
     routers: BTreeMap<usize, Router>,
     keys: Option<KeyRing>,
     loss: Bias,
-    now: Duration,
     starts: u64,
-    /// For each translated source address: the node that began the flow, and its peer.
-    flows: BTreeMap<SocketAddr, (usize, usize)>,
+    flows: Flows,
     enveloped: usize,
 }
 
-impl Network {
+impl Site {
     fn new(routers: &[(usize, Router)], is_encrypted: bool) -> Self {
         Self {
-            nodes: Vec::new(),
+            network: Network::new(0),
             routers: routers.iter().copied().collect(),
             keys: is_encrypted.then(|| KeyRing::new(Key::from_bytes([7; 32]))),
             loss: Bias::NEVER,
-            now: Duration::ZERO,
             starts: 0,
             flows: BTreeMap::new(),
             enveloped: 0,
@@ -75,55 +100,42 @@ impl Network {
         let builder = builder.seeds((node > 0).then(|| address(0)));
         let builder = self.keys.clone().into_iter().fold(builder, |it, keys| it.keys(keys));
         let id = SocketPeer::new(advertised, Epoch(self.starts));
-        let started = builder.start(id, &[self.starts as u8; 32], self.now).expect("it is valid");
-        drop(self.nodes.splice(node..self.nodes.len().min(node + 1), [started]));
+        let started =
+            builder.start(id, &[self.starts as u8; 32], self.network.now).expect("it is valid");
+        drop(
+            self.network
+                .endpoints
+                .splice(node..self.network.endpoints.len().min(node + 1), [started]),
+        );
     }
 
     fn pass(&mut self, time: Duration) {
-        let until = self.now + time;
-        while self.now < until {
-            self.now += STEP;
-            for from in 0..self.nodes.len() {
-                self.nodes[from].handle_timeout(self.now);
-                while let Some(transmit) = self.nodes[from].poll_transmit(1) {
-                    let (to, mut datagram) = (transmit.destination, transmit.contents.to_vec());
-                    self.enveloped += usize::from(datagram.starts_with(b"rv"));
-                    if let Some((to, source)) = self.route(from, to) {
-                        self.nodes[to].handle_datagram(self.now, source, &mut datagram);
-                    }
-                }
-            }
-        }
-    }
-
-    /// The receiver of a datagram, and the source that it sees.
-    fn route(&mut self, from: usize, to: SocketAddr) -> Option<(usize, SocketAddr)> {
-        if let Some(&(initiator, peer)) = self.flows.get(&to) {
-            return (peer == from).then(|| (initiator, address(from)));
-        }
-        let to = (0..self.nodes.len()).find(|node| address(*node) == to)?;
-        let translated = SocketAddr::from(([198, 51, 100, from as u8], 40_000 + to as u16));
-        match (self.routers.get(&from), self.routers.get(&to)) {
-            (_, Some(Router::Closed)) => None,
-            (Some(Router::OneWay), _) => Some((to, translated)),
-            (Some(_), _) | (_, Some(Router::Proxy)) => {
-                self.flows.insert(translated, (from, to));
-                Some((to, translated))
-            }
-            (None, _) => Some((to, address(from))),
+        let until = self.network.now + time;
+        while self.network.now < until {
+            let size = self.network.endpoints.len();
+            self.network.step_with(STEP, |datagram| {
+                self.enveloped += usize::from(datagram.contents.starts_with(b"rv"));
+                let Some((to, source)) = route(&self.routers, &mut self.flows, size, datagram)
+                else {
+                    return false;
+                };
+                datagram.receiver = Some(to);
+                datagram.source = source;
+                true
+            });
         }
     }
 
     fn events(&mut self, node: usize) -> Vec<Event> {
-        iter::from_fn(|| self.nodes[node].poll_event()).collect()
+        iter::from_fn(|| self.network.endpoints[node].poll_event()).collect()
     }
 
     /// Each node lists exactly the running ones, and has a long message confirmed by all.
     #[track_caller]
     fn assert_whole(&mut self) {
-        let ids = Vec::from_iter(self.nodes.iter().map(Endpoint::id));
-        for node in 0..self.nodes.len() {
-            let members = self.nodes[node].members();
+        let ids = Vec::from_iter(self.network.endpoints.iter().map(Endpoint::id));
+        for node in 0..self.network.endpoints.len() {
+            let members = self.network.endpoints[node].members();
             let listed = Vec::from_iter(members.iter().map(|it| (it.id(), it.state())));
             let expected = Vec::from_iter(ids.iter().map(|id| (*id, MemberState::Alive)));
             assert_eq!(listed, expected, "node {node} with {:?}", self.routers);
@@ -134,7 +146,9 @@ impl Network {
     #[track_caller]
     fn assert_confirmed(&mut self, node: usize, members: usize) {
         let requirement = Requirement::default();
-        self.nodes[node].send(self.now, vec![1; 5000], &requirement).expect("it has joined");
+        self.network.endpoints[node]
+            .send(self.network.now, vec![1; 5000], &requirement)
+            .expect("it has joined");
         self.pass(secs(2));
         let is_met = |event: &Event| match event {
             Event::Outcome { outcome: Outcome::Met(reach), .. } => reach.have as usize == members,
@@ -154,17 +168,20 @@ fn a_node_that_is_reached_at_its_advertised_address_is_a_member_whatever_its_sou
     for (router, is_encrypted) in cases() {
         for behind in [&[0][..], &[2], &[0, 1, 2, 3]] {
             let routers = Vec::from_iter(behind.iter().map(|node| (*node, router)));
-            let mut network = Network::new(&routers, is_encrypted).with_members(4);
-            network.pass(secs(3));
-            assert!(network.nodes.iter().all(|node| node.readiness().is_ok()), "{routers:?}");
-            network.pass(secs(30));
+            let mut site = Site::new(&routers, is_encrypted).with_members(4);
+            site.pass(secs(3));
+            assert!(
+                site.network.endpoints.iter().all(|node| node.readiness().is_ok()),
+                "{routers:?}"
+            );
+            site.pass(secs(30));
             for node in 0..4 {
-                let mut events = network.events(node);
+                let mut events = site.events(node);
                 events.retain(|it| matches!(it, Event::Warning(_) | Event::Suspected(_)));
                 assert_eq!(events, [], "node {node} with {routers:?}");
             }
-            network.assert_whole();
-            assert!(network.enveloped > 0);
+            site.assert_whole();
+            assert!(site.enveloped > 0);
         }
     }
 }
@@ -173,12 +190,12 @@ fn a_node_that_is_reached_at_its_advertised_address_is_a_member_whatever_its_sou
 fn such_nodes_find_each_other_after_a_restart() {
     for (router, is_encrypted) in cases() {
         for behind in [0, 1] {
-            let mut network = Network::new(&[(behind, router)], is_encrypted).with_members(2);
+            let mut site = Site::new(&[(behind, router)], is_encrypted).with_members(2);
             for restarted in [0, 1] {
-                network.pass(secs(10));
-                network.start(restarted, Config::default());
-                network.pass(secs(60));
-                network.assert_whole();
+                site.pass(secs(10));
+                site.start(restarted, Config::default());
+                site.pass(secs(60));
+                site.assert_whole();
             }
         }
     }
@@ -187,12 +204,12 @@ fn such_nodes_find_each_other_after_a_restart() {
 #[test]
 fn a_translation_may_begin_while_the_node_runs() {
     for is_encrypted in [false, true] {
-        let mut network = Network::new(&[], is_encrypted).with_members(3);
-        network.pass(secs(10));
-        network.routers.insert(1, Router::Masquerade);
-        network.pass(secs(20));
-        assert!(!network.events(0).iter().any(|it| matches!(it, Event::Failed(_))));
-        network.assert_whole();
+        let mut site = Site::new(&[], is_encrypted).with_members(3);
+        site.pass(secs(10));
+        site.routers.insert(1, Router::Masquerade);
+        site.pass(secs(20));
+        assert!(!site.events(0).iter().any(|it| matches!(it, Event::Failed(_))));
+        site.assert_whole();
     }
 }
 
@@ -200,51 +217,55 @@ fn a_translation_may_begin_while_the_node_runs() {
 #[test]
 fn a_translation_may_begin_with_the_restart_of_the_seed() {
     for (router, is_encrypted) in cases() {
-        let mut network = Network::new(&[], is_encrypted).with_members(2);
-        network.pass(secs(10));
-        network.routers.insert(0, router);
-        network.start(0, Config::default());
-        network.pass(secs(60));
-        network.assert_whole();
+        let mut site = Site::new(&[], is_encrypted).with_members(2);
+        site.pass(secs(10));
+        site.routers.insert(0, router);
+        site.start(0, Config::default());
+        site.pass(secs(60));
+        site.assert_whole();
     }
 }
 
 #[test]
 fn a_client_sends_through_such_members() {
     for (router, is_encrypted) in cases() {
-        let mut network = Network::new(&[(0, router), (1, router)], is_encrypted).with_members(2);
-        network.pass(secs(10));
-        network.start(2, config(|it| it.client = true));
-        network.pass(secs(3));
-        network.assert_confirmed(2, 2);
+        let mut site = Site::new(&[(0, router), (1, router)], is_encrypted).with_members(2);
+        site.pass(secs(10));
+        site.start(2, config(|it| it.client = true));
+        site.pass(secs(3));
+        site.assert_confirmed(2, 2);
     }
 }
 
 #[test]
 fn a_node_that_is_not_reached_there_says_so_can_still_send_and_joins_once_it_is() {
     for is_encrypted in [false, true] {
-        let mut network = Network::new(&[(2, Router::Closed)], is_encrypted).with_members(3);
-        network.pass(secs(20));
-        assert_eq!(network.nodes[2].readiness(), Err(NotReady::Unlisted));
-        let mut events = network.events(2);
+        let mut site = Site::new(&[(2, Router::Closed)], is_encrypted).with_members(3);
+        site.pass(secs(20));
+        assert_eq!(site.network.endpoints[2].readiness(), Err(NotReady::Unlisted));
+        let mut events = site.events(2);
         events.retain(|it| matches!(it, Event::Warning(_)));
         let source = ([198, 51, 100, 2], 40_000).into();
         assert_eq!(events, [Event::Warning(Warning::SeenAt(source))]);
-        let (node, now, all) = (&mut network.nodes[2], network.now, Recipients::all());
+        let (node, now, all) =
+            (&mut site.network.endpoints[2], site.network.now, Recipients::all());
         assert_eq!(node.publish(now, "a", ""), Err(ServiceError::Unlisted));
         assert_eq!(node.query(now, "a", "", &all, secs(1)), Err(ServiceError::Unlisted));
         assert_eq!(node.collect_stats(now, "a", &all, None, secs(1)), Err(ServiceError::Unlisted));
         node.broadcast(now, "one way").expect("it has capacity");
-        network.pass(secs(10));
+        site.pass(secs(10));
         assert_eq!(
-            (network.nodes[0].members().len(), network.nodes[0].metrics().delivered),
+            (
+                site.network.endpoints[0].members().len(),
+                site.network.endpoints[0].metrics().delivered
+            ),
             (2, 1)
         );
 
-        network.routers.insert(2, Router::Masquerade);
-        network.pass(secs(20));
-        assert_eq!(network.nodes[2].readiness(), Ok(()));
-        network.assert_whole();
+        site.routers.insert(2, Router::Masquerade);
+        site.pass(secs(20));
+        assert_eq!(site.network.endpoints[2].readiness(), Ok(()));
+        site.assert_whole();
     }
 }
 
@@ -252,29 +273,30 @@ fn a_node_that_is_not_reached_there_says_so_can_still_send_and_joins_once_it_is(
 #[test]
 fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
     for (is_encrypted, has_left) in [(false, false), (false, true), (true, false), (true, true)] {
-        let mut network = Network::new(&[], is_encrypted).with_members(3);
-        network.pass(secs(10));
+        let mut site = Site::new(&[], is_encrypted).with_members(3);
+        site.pass(secs(10));
         if has_left {
-            network.nodes[2].leave_within(network.now, secs(1));
-            network.pass(secs(2));
+            site.network.endpoints[2].leave_within(site.network.now, secs(1));
+            site.pass(secs(2));
         }
-        network.start_as(2, ([172, 17, 0, 2], 7101).into(), Config::default());
-        let epoch = network.nodes[2].id().epoch();
+        site.start_as(2, ([172, 17, 0, 2], 7101).into(), Config::default());
+        let epoch = site.network.endpoints[2].id().epoch();
         for _ in 0..60 {
-            network.pass(secs(1));
-            let _may_not_have_joined = network.nodes[2].broadcast(network.now, "one way");
-            let listed = network.nodes[..2].iter().flat_map(Endpoint::members);
+            site.pass(secs(1));
+            let _may_not_have_joined =
+                site.network.endpoints[2].broadcast(site.network.now, "one way");
+            let listed = site.network.endpoints[..2].iter().flat_map(Endpoint::members);
             assert_eq!(Vec::from_iter(listed.filter(|it| it.id().epoch() == epoch)), []);
         }
-        assert_eq!(network.nodes[2].readiness(), Err(NotReady::Unlisted));
-        assert!(network.nodes[0].metrics().delivered > 0);
+        assert_eq!(site.network.endpoints[2].readiness(), Err(NotReady::Unlisted));
+        assert!(site.network.endpoints[0].metrics().delivered > 0);
         let is_counted =
-            network.nodes[0].metrics().refused.keys().any(|it| it.contains("restarted"));
+            site.network.endpoints[0].metrics().refused.keys().any(|it| it.contains("restarted"));
         assert_eq!(is_counted, !has_left);
 
-        network.start(2, Config::default());
-        network.pass(secs(20));
-        network.assert_whole();
+        site.start(2, Config::default());
+        site.pass(secs(20));
+        site.assert_whole();
     }
 }
 
@@ -284,19 +306,19 @@ fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
 fn a_node_that_restarts_with_the_address_of_another_does_not_displace_it() {
     for (router, is_encrypted) in cases() {
         for restarted in [0, 2] {
-            let mut network = Network::new(&[(restarted, router)], is_encrypted).with_members(3);
-            network.pass(secs(10));
-            let (owner, witness) = (network.nodes[1].id(), 2 - restarted);
-            network.start_as(restarted, owner.address(), Config::default());
+            let mut site = Site::new(&[(restarted, router)], is_encrypted).with_members(3);
+            site.pass(secs(10));
+            let (owner, witness) = (site.network.endpoints[1].id(), 2 - restarted);
+            site.start_as(restarted, owner.address(), Config::default());
             for _ in 0..600 {
-                network.pass(10 * STEP);
-                let listed = network.nodes[witness].members();
+                site.pass(10 * STEP);
+                let listed = site.network.endpoints[witness].members();
                 let is_listed = listed.iter().any(|it| it.id() == owner);
                 assert!(is_listed, "node {restarted} with {router:?}: {listed:?}");
             }
-            network.start(restarted, Config::default());
-            network.pass(secs(60));
-            network.assert_whole();
+            site.start(restarted, Config::default());
+            site.pass(secs(60));
+            site.assert_whole();
         }
     }
 }
@@ -305,12 +327,12 @@ fn a_node_that_restarts_with_the_address_of_another_does_not_displace_it() {
 #[test]
 fn a_node_that_advertises_the_address_of_its_only_seed_is_no_cluster_of_one() {
     for is_encrypted in [false, true] {
-        let mut network = Network::new(&[(1, Router::Masquerade)], is_encrypted).with_members(1);
-        network.start_as(1, address(0), Config::default());
-        network.nodes.iter_mut().for_each(|node| node.check_address(network.now));
+        let mut site = Site::new(&[(1, Router::Masquerade)], is_encrypted).with_members(1);
+        site.start_as(1, address(0), Config::default());
+        site.network.endpoints.iter_mut().for_each(|node| node.check_address(site.network.now));
         // A lone founder confirms nothing for a minute.
-        network.pass(secs(70));
-        let [owner, other] = &network.nodes[..] else { unreachable!() };
+        site.pass(secs(70));
+        let [owner, other] = &site.network.endpoints[..] else { unreachable!() };
         assert_eq!((owner.readiness(), other.readiness()), (Ok(()), Err(NotReady::Unlisted)));
         assert_eq!(owner.check_members(&Requirement::default()), Ok(()));
         assert!(other.check_members(&Requirement::default()).is_err());
@@ -320,28 +342,28 @@ fn a_node_that_advertises_the_address_of_its_only_seed_is_no_cluster_of_one() {
 #[test]
 fn a_hello_that_returns_from_the_advertised_address_ends_the_check() {
     for routers in [&[(0, Router::Masquerade)][..], &[]] {
-        let mut network = Network::new(routers, true).with_members(1);
-        network.nodes[0].check_address(network.now);
-        network.pass(secs(7));
-        assert_eq!(network.flows.len(), routers.len(), "the Hello was sent");
-        assert_eq!(network.nodes[0].metrics().refused.values().sum::<u64>(), 0);
-        assert_eq!(network.nodes[0].readiness(), Ok(()));
+        let mut site = Site::new(routers, true).with_members(1);
+        site.network.endpoints[0].check_address(site.network.now);
+        site.pass(secs(7));
+        assert_eq!(site.flows.len(), routers.len(), "the Hello was sent");
+        assert_eq!(site.network.endpoints[0].metrics().refused.values().sum::<u64>(), 0);
+        assert_eq!(site.network.endpoints[0].readiness(), Ok(()));
     }
 }
 
 #[test]
 fn without_translation_no_frame_has_an_envelope_even_after_lost_handshakes() {
-    let mut network = Network::new(&[], true);
-    network.loss = Bias::new(1, 5).expect("it is a probability");
-    let mut network = network.with_members(4);
-    network.routers.insert(0, Router::Closed);
-    network.pass(secs(5));
-    network.routers.clear();
-    network.pass(secs(20));
-    assert!(network.nodes.iter().all(|node| node.members().len() == 4));
-    assert!(std::mem::take(&mut network.enveloped) > 0, "late Hellos have one");
-    network.pass(secs(20));
-    assert_eq!(network.enveloped, 0);
+    let mut site = Site::new(&[], true);
+    site.loss = Bias::new(1, 5).expect("it is a probability");
+    let mut site = site.with_members(4);
+    site.routers.insert(0, Router::Closed);
+    site.pass(secs(5));
+    site.routers.clear();
+    site.pass(secs(20));
+    assert!(site.network.endpoints.iter().all(|node| node.members().len() == 4));
+    assert!(std::mem::take(&mut site.enveloped) > 0, "late Hellos have one");
+    site.pass(secs(20));
+    assert_eq!(site.enveloped, 0);
 }
 
 #[test]
@@ -350,7 +372,7 @@ fn an_envelope_directs_no_reply_to_a_third_host_and_gets_no_more_than_it_gave() 
     let sealed = [&b"rs\x03\x00"[..], &[0; 28]].concat();
     for (is_encrypted, frame) in [(false, &b"rm\x03\x00"[..]), (true, &sealed)] {
         for sender in [&third[..], &[0]] {
-            let node = &mut Network::new(&[], is_encrypted).with_members(1).nodes[0];
+            let node = &mut Site::new(&[], is_encrypted).with_members(1).network.endpoints[0];
             let mut datagram = [b"rv\x01", sender, frame].concat();
             node.handle_datagram(STEP, stranger, &mut datagram);
             let reply = node.poll_transmit(1).expect("it does not know the session");
