@@ -48,6 +48,9 @@ def known(seed: int) -> str:
     return f"--seed={seed} --driver=plain"
 
 
+# Without this safeguard, any copy of a returning member's list makes a node stale.
+STEADY = Bug("cluster/lifecycle/completeness.rs", "is_steady && has_same_known", "false")
+
 BUGS = {
     "a-publisher-waits-for-the-slowest": Bug(
         "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
@@ -57,6 +60,9 @@ BUGS = {
         "2 * late <= recipients",
         "false",
         search=known(479),
+    ),
+    "a-replica-ignores-that-it-was-skipped": Bug(
+        "cluster/services.rs", "self.map.on_skipped(cx, from)", "()"
     ),
     "most-of-the-list-is-a-quorum": Bug(
         "protocols/pruning.rs", "members.min((2 * whole).saturating_sub(1))", "0"
@@ -115,7 +121,7 @@ BUGS = {
         "cluster/lifecycle/readiness.rs", "self.outage.is_unanswered = false", "()"
     ),
     "a-resumed-node-offers-its-list": Bug(
-        "cluster/lifecycle/wire.rs", "message.digest = 0", "()", search="--seed=46"
+        "cluster/lifecycle/wire.rs", "message.digest = 0", "()", STEADY, search="--seed=46"
     ),
     "a-shrinking-minority-confirms": Bug("cluster/confirm/audience.rs", "*share > 0.5", "false"),
     "an-address-replaces-a-member": Bug(
@@ -411,10 +417,14 @@ REGRESSIONS = {
     "owners-wait-for-a-notice": (
         "owners_follow_a_change",
         Bug(
-            "cluster/endpoint/dispatch.rs",
-            "view.list_revision() != revision",
+            "cluster/view.rs",
+            "it.unannounced() != self.unannounced",
             "false",
         ),
+    ),
+    "a-returning-member-offers-its-list": (
+        "nobody_copies_the_list",
+        Bug("cluster/lifecycle/wire.rs", "self.is_returning()", "false", STEADY),
     ),
     "an-acknowledgement-waits-its-turn": (
         "a_subscriber_with_a_busy_uplink",
@@ -523,17 +533,18 @@ def source(file: str) -> Path:
 
 def patched_files() -> dict[str, str]:
     """The text of each file of the core that gets a bug. Exits if a bug no longer matches."""
-    safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
-    tested = [(name, bug) for name, (_, bug) in TESTED.items()]
+    bugs = [*BUGS.items(), *((name, bug) for name, (_, bug) in TESTED.items())]
+    safeguards = [(name, bug.also) for name, bug in bugs if bug.also]
     texts: dict[str, str] = {}
     outdated = []
-    for name, bug in [*BUGS.items(), *tested, *safeguards, ("leak", LEAK)]:
+    for name, bug in [*bugs, *safeguards, ("leak", LEAK)]:
         path = ROOT / source(bug.file)
         text = texts.get(bug.file, path.read_text() if path.exists() else "")
         if text.count(bug.right) != 1:
             outdated.append(f"error: {name}: `{bug.right}` must occur once in {bug.file}")
             continue
-        choice = f'(if rumormill_contract::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
+        is_seeded = f'rumormill_contract::is_seeded("{name}")'
+        choice = f"(if {is_seeded} {{ {bug.wrong} }} else {{ {bug.right} }})"
         texts[bug.file] = text.replace(bug.right, choice)
     if outdated:
         sys.exit("\n".join(outdated))

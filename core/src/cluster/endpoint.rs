@@ -123,6 +123,8 @@ pub struct Endpoint {
     epoch_check: EpochCheck,
     /// When the periodic housekeeping of `review` is next due.
     next_review: Duration,
+    /// Whether a member has changed since the last review.
+    has_member_changed: bool,
 }
 
 /// # Identity and diagnostics
@@ -149,6 +151,7 @@ impl Endpoint {
             time_check: TimeCheck::new(now),
             epoch_check: EpochCheck::default(),
             next_review: now,
+            has_member_changed: true,
         }
     }
 

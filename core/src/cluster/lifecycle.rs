@@ -310,7 +310,7 @@ impl Lifecycle {
     }
 
     /// The housekeeping after the join, and after each change of the member list.
-    pub(super) fn review_members(&mut self, view: &NodeView) {
+    pub(super) fn update_shortfall(&mut self, view: &NodeView) {
         let lifecycle = self.with_view(view);
         if lifecycle.expected_size().is_some() && lifecycle.has_joined() {
             self.connectivity.shortfall =
@@ -338,7 +338,7 @@ impl Lifecycle {
     /// on the member list, or it is already marked as left.
     pub(super) fn on_joined(&mut self, view: &NodeView) -> Option<Member> {
         self.connectivity.mismatches.clear();
-        self.review_members(view);
+        self.update_shortfall(view);
         let former =
             self.former_id.filter(|id| view.list().is_some_and(|it| it.member(id).is_some()));
         Some(view.describe(former?)).filter(|it| it.state != MemberState::Left)

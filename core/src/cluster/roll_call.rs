@@ -144,7 +144,7 @@ impl Service for RollCall {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
-        if let membership::Notice::Recovered(id) = change.notice {
+        if let Some(membership::Notice::Recovered(id)) = change.notice {
             self.step(cx.view, cx.transport, Event::Request(Request::Recovered(id)));
         }
     }

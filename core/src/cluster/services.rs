@@ -57,15 +57,11 @@ pub(crate) trait Service {
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>);
 
-    /// Called when a member has changed. The view and the life cycle already show the change.
+    /// Called when a member has changed, or has been removed from the list. The view and the life cycle already show the change.
     fn on_member(&mut self, _cx: &mut Cx<'_>, _change: &MemberChange) {}
 
     /// Called when an [outage](LifecycleView::outage) has begun, has changed its severity, or has ended.
     fn on_outage(&mut self, _cx: &mut Cx<'_>) {}
-
-    /// Called before [`review`](Self::review) if any member may have changed, or has dropped off
-    /// the member list.
-    fn review_members(&mut self, _cx: &mut Cx<'_>) {}
 
     /// Periodic housekeeping, once per probe interval and after joining. On an idle node, this must
     /// not visit all members.
@@ -224,7 +220,10 @@ impl Services {
             Frame::Extension(Extension::MapReport { report, is_survey }) => {
                 self.map.on_report(cx, from, report, is_survey)
             }
-            Frame::Extension(Extension::MapSkipped { .. }) => self.map.on_skipped(cx, from),
+            Frame::Extension(Extension::MapSkipped { .. }) => {
+                cx.metrics.mechanisms.skip_notices += 1;
+                self.map.on_skipped(cx, from)
+            }
             Frame::Extension(Extension::Complaint { is_late }) => {
                 self.collecting.on_complaint(cx.view, from, is_late)
             }

@@ -128,12 +128,6 @@ impl Service for Turnover {
         }
     }
 
-    fn review_members(&mut self, cx: &mut Cx<'_>) {
-        if let Some(pruning) = &mut self.pruning {
-            pruning.review_members(cx);
-        }
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
         if let Some(pruning) = &mut self.pruning {
             pruning.review(cx);

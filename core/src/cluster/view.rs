@@ -12,7 +12,6 @@ mod summary;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -21,7 +20,6 @@ use self::roster::Roster;
 use self::separations::Separations;
 use self::summary::Summary;
 pub(super) use self::summary::namesakes;
-use crate::cluster::config::layers::MachineSettings;
 use rumormill_contract::{Neighborhood, Peer, SocketPeer};
 use rumormill_protocols::protocols::fanout::Zone;
 use rumormill_protocols::protocols::membership::members::Revision;
@@ -33,6 +31,7 @@ use rumormill_protocols::protocols::{
 use rumormill_protocols::stacks::overlay;
 use rumormill_protocols::stacks::provider::Provider;
 
+use super::config::layers::MachineSettings;
 use super::event::sink::EventSink;
 use super::{Config, Event, Links, Machine, Member, MemberState, Metrics, Warning};
 
@@ -65,7 +64,8 @@ pub(crate) struct NodeView {
     /// The revision of the member list that `roster` and `summary` reflect. `None` forces a
     /// refresh; a client and an overlay never have a revision.
     revision: Option<Revision>,
-    has_changed: bool,
+    /// The number of unannounced changes of the member list that `roster` reflects.
+    unannounced: u64,
     /// The members on the list for which the application has had an [`Event::Joined`].
     reported: BTreeSet<SocketPeer>,
     /// Whether the node has warned of a member with an outdated release. It does so only once.
@@ -98,7 +98,7 @@ impl NodeView {
             roster: Roster::default(),
             summary: Summary::default(),
             revision: None,
-            has_changed: false,
+            unannounced: 0,
             reported: BTreeSet::new(),
             has_warned_of_release: false,
             separations,
@@ -134,7 +134,7 @@ impl NodeView {
         if let Provider::List(list) = &self.node.protocol.neighbors { Some(list) } else { None }
     }
 
-    pub(super) fn list_revision(&self) -> Option<Revision> {
+    fn list_revision(&self) -> Option<Revision> {
         self.list()?.revision()
     }
 
@@ -284,7 +284,7 @@ impl NodeView {
             self.list().and_then(|list| list.member(&id)).is_some_and(|it| it.version > 0);
         let is_new = member.is_live() && is_described && self.reported.insert(id);
         self.report(events, if is_new { Event::Joined } else { event }, member);
-        Some(MemberChange { id, notice: notice.clone(), before })
+        Some(MemberChange { id, notice: Some(notice.clone()), before })
     }
 
     /// Emits an event about `member`. Does nothing unless the member is in `reported`, so that
@@ -316,12 +316,12 @@ impl NodeView {
                 let cause = Cause::Silence;
                 events.push(Event::Failed(self.change(id, (MemberState::Failed, Some(cause)))));
                 let notice = membership::Notice::Failed { peer: id, cause };
-                return Some(MemberChange { id, notice, before: None });
+                return Some(MemberChange { id, notice: Some(notice), before: None });
             }
             Neighbors(Left(id)) if is_new(id) => {
                 events.push(Event::Left(self.change(id, (MemberState::Left, None))));
                 let notice = membership::Notice::Left(id);
-                return Some(MemberChange { id, notice, before: None });
+                return Some(MemberChange { id, notice: Some(notice), before: None });
             }
             Neighbors(Refused { refusal, .. }) => metrics.refuse(refusal),
             Walk(random_walk::Notice::Refused { refusal, .. }) => metrics.refuse(refusal),
@@ -332,29 +332,33 @@ impl NodeView {
         None
     }
 
-    /// Picks up the membership changes for which the protocol emits no notice. Called once per
-    /// probe interval.
-    pub(super) fn review(&mut self, events: &mut EventSink) {
-        let revision = self.list_revision();
-        if revision.is_none() || revision != self.revision {
-            self.revision = revision;
-            self.has_changed = true;
-            self.read_members(events);
+    /// Applies the changes that the member list has made without a notice, and returns them. Call this after the
+    /// list's notices.
+    pub(super) fn catch_up(&mut self, events: &mut EventSink) -> Vec<MemberChange> {
+        match self.list_revision() {
+            Some(it) if it.unannounced() != self.unannounced => self.read_members(events),
+            _ => Vec::new(),
         }
+    }
+
+    /// Refreshes the summary, once per probe interval. Returns the changes that are still unreported: those of a partial
+    /// view, of a client's copy of the list, and of this node's own entry.
+    pub(super) fn review(&mut self, events: &mut EventSink) -> Vec<MemberChange> {
+        let revision = self.list_revision();
+        let is_current = revision.is_some() && revision == self.revision;
+        let changes = if is_current { Vec::new() } else { self.read_members(events) };
         if !self.is_overlay() {
             let time = self.system_time.as_millis() as u64;
             for id in self.separations.see(&self.summary.live, time) {
                 events.warn(Warning::Separation(self.describe(id)));
             }
         }
+        changes
     }
 
-    /// Whether `review` has reread the members since the last call of this method.
-    pub(super) fn take_change(&mut self) -> bool {
-        mem::take(&mut self.has_changed)
-    }
-
-    fn read_members(&mut self, events: &mut EventSink) {
+    fn read_members(&mut self, events: &mut EventSink) -> Vec<MemberChange> {
+        self.revision = self.list_revision();
+        self.unannounced = self.revision.map_or(self.unannounced, Revision::unannounced);
         let members = self.members();
         if self.is_overlay() {
             self.roster.displaced(&members).for_each(|it| events.push(Event::Removed(it.clone())));
@@ -367,9 +371,11 @@ impl NodeView {
                 .for_each(|it| self.report(events, Event::Left, it.clone()));
             self.reported.retain(|id| members.binary_search_by_key(id, Member::id).is_ok());
         }
+        let changes = self.roster.changes(&members);
         self.roster.replace(&members);
         self.summary = Summary::of(&members);
         self.warn_of_outdated_release(events, &members);
+        changes
     }
 
     fn warn_of_outdated_release(&mut self, events: &mut EventSink, members: &[Member]) {
@@ -393,20 +399,23 @@ mod tests {
     use crate::cluster::testing::{Fixture, peer};
 
     #[test]
-    fn a_review_reads_the_members_only_after_a_change() {
+    fn a_review_reports_an_unannounced_change_once() {
         use crate::cluster::{Request, config::TICK};
         let Fixture { mut view, mut events, .. } = Fixture::started(1, &[2, 3]);
         let mut review = |view: &mut NodeView| {
-            view.review(&mut events);
-            (view.take_change(), view.summary.live.len())
+            let changed = Vec::from_iter(view.review(&mut events).iter().map(|it| it.id));
+            (changed, view.summary.live.len())
         };
-        assert_eq!([review(&mut view), review(&mut view)], [(true, 3), (false, 3)]);
+        assert_eq!(review(&mut view), (Vec::new(), 3));
         // The membership protocol emits no notice when this node itself leaves.
         let leave = rumormill_contract::Event::Request(Request::leave());
         rumormill_protocols::driver::Host::new(TICK, 0)
             .step(view.now, &mut view.node, leave)
             .for_each(drop);
-        assert_eq!([review(&mut view), review(&mut view)], [(true, 2), (false, 2)]);
+        assert_eq!(
+            [review(&mut view), review(&mut view)],
+            [(Vec::from([peer(1)]), 2), (Vec::new(), 2)]
+        );
     }
 
     #[test]

@@ -51,10 +51,16 @@ fn owners_follow_a_change_of_the_list_that_has_no_notice() {
     assert!(count(&scenario, "lists whose owners were judged") > 1);
 }
 
-/// The starved members of this seed refresh their lists before they stop again.
+/// Three starved members run for 100 ms between their pauses, which is long enough to refresh their lists.
 #[test]
 fn nobody_copies_the_list_of_a_member_that_has_only_just_returned() {
-    assert!(count(&Scenario::draw(1496), "majorities checked beside starved members") > 0);
+    let pause =
+        |round: u64, node| (20_000 + 12_100 * round, node, Action::Pause(Duration::from_secs(12)));
+    let steps = (0..8).flat_map(|round| [13, 14, 15].map(|node| pause(round, node)));
+    let mut scenario = Scenario { checks_starvation: true, ..scenario(16, steps) };
+    // The list needs several pages, so that a pause can interrupt a copy.
+    scenario.config.max_datagram = 400;
+    assert!(count(&scenario, "majorities checked beside starved members") > 0);
 }
 
 /// The subscriber's acknowledgements must not wait behind its own publications for the stall timeout.

@@ -5,6 +5,7 @@
 //! cycle* handles joining and leaving. The *roll call* probes members quickly when many seem to
 //! have failed at once. A *notice* is a protocol's output to the local node.
 
+use core::mem;
 use core::net::SocketAddr;
 use core::slice;
 use core::time::Duration;
@@ -22,6 +23,7 @@ use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::{LifecycleView, departure};
 use crate::cluster::services::keys::KeyJobs;
 use crate::cluster::services::{Service, Services, search};
+use crate::cluster::view::MemberChange;
 use crate::cluster::{ForgetRule, Member, Message, Notice, Request, Warning};
 use crate::transport::frame::{Extension, Frame};
 
@@ -200,6 +202,7 @@ impl Endpoint {
             reply = reply.or_else(|| pick(&notice));
             self.on_notice(notice);
         }
+        self.catch_up();
         reply
     }
 
@@ -219,7 +222,6 @@ impl Endpoint {
 
     pub(super) fn step_machine(&mut self, event: Event<SocketPeer, Standard<SocketPeer>>) {
         let Self { view, host, lifecycle, transport, services, .. } = self;
-        let revision = view.list_revision();
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.with_view(view).add_sought_name(&to, &mut message);
             lifecycle.with_view(view).withhold_digest(&mut message);
@@ -228,12 +230,6 @@ impl Endpoint {
             lifecycle.with_view(view).send(transport, remaining.as_deref().unwrap_or(&to), frame);
         }
         lifecycle.observe(view, transport);
-        // The assignment of shards to members also depends on failed members. Membership emits no
-        // notice when it drops a failed member from the list, so detect that by the list's revision
-        // number.
-        if view.list_revision() != revision {
-            services.placements.invalidate();
-        }
     }
 
     /// Handles the notices of the protocol stack.
@@ -241,6 +237,17 @@ impl Endpoint {
         while let Some(notice) = self.host.poll_notice() {
             self.on_notice(notice);
         }
+        self.catch_up();
+    }
+
+    /// Reports the changes that the member list has made without a notice.
+    fn catch_up(&mut self) {
+        self.view.catch_up(&mut self.events).iter().for_each(|change| self.on_member(change));
+    }
+
+    fn on_member(&mut self, change: &MemberChange) {
+        self.has_member_changed = true;
+        self.each_service(|service, cx| service.on_member(cx, change));
     }
 
     /// Handles what the transport reports.
@@ -304,29 +311,24 @@ impl Endpoint {
             Overlay(_) | Size(_) => {}
         }
         if let Some(change) = changed {
-            self.each_service(|service, cx| service.on_member(cx, &change));
+            change.removal().inspect(|removal| self.on_member(removal));
+            self.on_member(&change);
         }
     }
 
-    /// Periodic housekeeping, once per probe interval: catches up with the changes for which the
-    /// protocol stack emits no notice. It visits all members only if the list has changed.
+    /// Periodic housekeeping, once per probe interval. It visits all members only if the list has changed.
     pub(super) fn review(&mut self) {
         self.next_review = self.view.now + self.view.config.probe_interval();
-        self.view.review(&mut self.events);
+        self.view.review(&mut self.events).iter().for_each(|change| self.on_member(change));
         self.unanswered.review(&self.view, &mut self.events);
         self.lifecycle.review(&self.view, &mut self.transport);
         self.lifecycle.review_names(&self.view, &mut self.transport, &mut self.events);
         self.follow_lifecycle();
-        let has_changed = self.view.take_change();
+        let has_changed = mem::take(&mut self.has_member_changed);
         if has_changed {
-            self.lifecycle.review_members(&self.view);
+            self.lifecycle.update_shortfall(&self.view);
         }
-        self.each_service(|service, cx| {
-            if has_changed {
-                service.review_members(cx);
-            }
-            service.review(cx);
-        });
+        self.each_service(|service, cx| service.review(cx));
         let is_neighbor = |id: &_| self.view.neighborhood().contains(id);
         if has_changed {
             self.transport.paths.on_neighbors(is_neighbor);

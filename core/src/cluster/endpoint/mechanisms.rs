@@ -12,6 +12,8 @@ pub struct Mechanisms {
     pub planned_trees: u64,
     /// The members that batches of writes have skipped, summed over the batches.
     pub skipped_members: u64,
+    /// How often a writer or a relay has told the node that writes have skipped it.
+    pub skip_notices: u64,
     /// The updates that the node has handed to a collector.
     pub lingering_updates: u64,
     /// The updates that the node has collected for other members.

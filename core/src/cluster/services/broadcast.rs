@@ -538,12 +538,9 @@ impl Service for Broadcast {
         self.confirming.on_member(cx.view, id);
     }
 
-    fn review_members(&mut self, cx: &mut Cx<'_>) {
-        self.tree.review_members(cx.view);
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
         let view = cx.view;
+        self.tree.review(view);
         self.recent.review(view, &view.summary.live);
         self.duplicates.forget(view.config.budget(), |id| {
             view.get(id).is_some() || view.streams().stream(id).is_some()

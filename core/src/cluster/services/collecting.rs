@@ -230,10 +230,6 @@ impl Service for CollectingService {
         self.invalidate();
     }
 
-    fn review_members(&mut self, _: &mut Cx<'_>) {
-        self.invalidate();
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
         self.choice.review(cx.view);
     }

@@ -296,13 +296,6 @@ impl Service for Hosting {
         }
     }
 
-    fn review_members(&mut self, cx: &mut Cx<'_>) {
-        if !self.runners.is_empty() {
-            let linked = Vec::from_iter(self.negotiation.machine.links.keys().copied());
-            linked.into_iter().chain(cx.view.ids()).for_each(|id| self.track(cx, id));
-        }
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
         if !self.runners.is_empty() {
             self.storage.review(cx, &mut self.runners);

@@ -411,10 +411,6 @@ impl Service for Placements {
         self.servers.values_mut().for_each(|it| it.observe_outage(cx));
     }
 
-    fn review_members(&mut self, _: &mut Cx<'_>) {
-        self.invalidate();
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
         if mem::replace(&mut self.has_joined, !cx.lifecycle.is_unjoined()) != self.has_joined {
             self.invalidate();

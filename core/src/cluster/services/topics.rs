@@ -98,6 +98,8 @@ pub(crate) struct TopicsService {
     /// The publishers whose frames were dropped because of the memory limit. A publisher is removed
     /// once the loss has been reported to the subscriptions.
     refused: BTreeSet<SocketPeer>,
+    /// The members that were not live at their latest change. Their last messages may still arrive until the next review.
+    departed: BTreeSet<SocketPeer>,
     unaware: Unaware,
     lost: Lost,
     draining: Draining,
@@ -122,6 +124,7 @@ impl TopicsService {
             bottlenecks,
             fitness: Fitness::default(),
             refused: BTreeSet::new(),
+            departed: BTreeSet::new(),
             unaware: Unaware::default(),
             lost: Lost::default(),
             draining: Draining::default(),
@@ -433,9 +436,20 @@ impl TopicsService {
         self.refused.retain(|id| cx.view.serves(*id));
     }
 
+    /// Drops the state of the members that have left, or are no longer listed. A failed member may return.
+    fn forget_departed(&mut self, cx: &mut Cx<'_>) {
+        for id in mem::take(&mut self.departed) {
+            let is_gone = cx.view.get(id).is_none_or(|it| it.state == MemberState::Left);
+            if is_gone && id != cx.view.id() {
+                self.unaware.forget(id);
+                self.request(cx, Request::Forget(id));
+            }
+        }
+    }
+
     fn start(&mut self, cx: &mut Cx<'_>) {
         if !mem::replace(&mut self.is_started, true) {
-            self.review_members(cx);
+            cx.view.ids().for_each(|id| self.update_member(cx, id));
             self.review(cx);
         }
     }
@@ -634,23 +648,15 @@ impl Service for TopicsService {
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
         self.lost.on_member(cx.lifecycle, change);
         self.update_member(cx, change.id);
+        if self.is_started && !cx.view.is_live(change.id) {
+            self.departed.insert(change.id);
+        }
     }
 
     /// Forgets the members that have left. A failed member is kept: it may only be cut off, and
     /// must then learn what it has missed.
-    fn review_members(&mut self, cx: &mut Cx<'_>) {
-        let Some(view) = self.is_started.then_some(cx.view) else { return };
-        let is_gone = |id: &_| view.get(*id).is_none_or(|it| it.state == MemberState::Left);
-        for id in
-            Vec::from_iter(self.machine().members().filter(|id| is_gone(id) && *id != view.id()))
-        {
-            self.unaware.forget(id);
-            self.request(cx, Request::Forget(id));
-        }
-        view.ids().for_each(|id| self.update_member(cx, id));
-    }
-
     fn review(&mut self, cx: &mut Cx<'_>) {
+        self.forget_departed(cx);
         for doubt in self.lost.review(cx.lifecycle) {
             if self.machine().subscriptions() > 0 {
                 self.request(cx, doubt);

@@ -9,6 +9,7 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::mem;
 use core::net::SocketAddr;
 use core::ops::Range;
 use core::time::Duration;
@@ -43,6 +44,8 @@ pub(crate) struct Pruner {
     pub(super) protocol: ServiceMachine<Pruning<SocketPeer>>,
     /// The addresses in the latest list.
     listed: BTreeSet<SocketPeer>,
+    /// Whether a member has changed since the last review.
+    has_member_changed: bool,
 }
 
 impl Pruner {
@@ -60,6 +63,7 @@ impl Pruner {
         is_needed.then(|| Self {
             protocol: ServiceMachine::new(Pruning::new(settings), send, seed),
             listed: BTreeSet::new(),
+            has_member_changed: false,
         })
     }
 
@@ -79,21 +83,21 @@ impl Pruner {
     }
 
     pub(super) fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
-        if let membership::Notice::Failed { peer, .. } = change.notice {
+        self.has_member_changed = true;
+        if let Some(membership::Notice::Failed { peer, .. }) = change.notice {
             self.request(cx, Request::Failed(peer));
         } else if let Some(change) = change.of_neighbors() {
             self.protocol.on_neighbor(cx, change);
         }
     }
 
-    pub(super) fn review_members(&mut self, cx: &mut Cx<'_>) {
-        let members = cx.view.list().into_iter().flat_map(|list| list.members());
-        let failed = members.filter(|it| it.state == State::Failed).map(|it| it.peer).collect();
-        self.request(cx, Request::Review(failed));
-    }
-
-    /// Discards a list that the node has looked up before a pause.
+    /// Tells the protocol which members are failed, and discards a list that the node has looked up before a pause.
     pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
+        if mem::take(&mut self.has_member_changed) {
+            let members = cx.view.list().into_iter().flat_map(|list| list.members());
+            let failed = members.filter(|it| it.state == State::Failed).map(|it| it.peer).collect();
+            self.request(cx, Request::Review(failed));
+        }
         if cx.lifecycle.has_resumed() {
             self.request(cx, Request::Resume);
         }

@@ -87,7 +87,9 @@ impl Replacer {
     /// Notes how a new member has arrived. A node that is still joining copies members whose arrival
     /// it has not seen.
     pub(super) fn note_arrival(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
-        if matches!(change.notice, Notice::Joined(_)) && cx.lifecycle.machine.joining.is_done() {
+        if matches!(change.notice, Some(Notice::Joined(_)))
+            && cx.lifecycle.machine.joining.is_done()
+        {
             self.request(cx, Request::Arrived(change.id, arrival_of(cx.view, change)));
         }
     }

@@ -13,6 +13,7 @@ use rumormill_protocols::protocols::lifecycle::members as neighbors;
 use rumormill_protocols::protocols::membership::{self, Profile};
 use rumormill_protocols::stacks::provider::Provider;
 
+use super::MemberChange;
 use crate::cluster::{Machine, Member, MemberState};
 
 /// How many departed neighbours of a partial view are remembered.
@@ -72,6 +73,17 @@ impl Roster {
     pub(super) fn forgotten<'a>(&self, members: &'a [Member]) -> impl Iterator<Item = &'a Member> {
         let had_failed = |id| self.get(id).is_some_and(|it| it.state == MemberState::Failed);
         members.iter().filter(move |it| it.state == MemberState::Left && had_failed(it.id))
+    }
+
+    /// How `members`, the newer list, differs from the roster. It must be ordered by identity.
+    pub(super) fn changes(&self, members: &[Member]) -> Vec<MemberChange> {
+        let is_gone = |it: &&Member| members.binary_search_by_key(&it.id, Member::id).is_err();
+        let removed = self.members.values().filter(is_gone);
+        let is_known = |it: &Member| {
+            self.get(it.id).is_some_and(|old| (old.state, &old.profile) == (it.state, &it.profile))
+        };
+        let changed = members.iter().filter(|it| !is_known(it));
+        removed.chain(changed).map(|it| MemberChange::unannounced(it.id, self.get(it.id))).collect()
     }
 
     pub(super) fn replace(&mut self, members: &[Member]) {

@@ -1,26 +1,37 @@
-//! Checks that a replica marks its reads as stale soon after a busy writer has left it behind.
+//! Checks that a replica marks its reads as stale soon after a writer has left it behind.
 //!
-//! A writer's *polls* tell the members which writes they should have. A write is *due* at a replica
-//! once another member, the *witness*, has had it for three gossip intervals and the delay of a poll.
-//! A replica that lacks a busy writer's due writes must be marked at once if it was skipped. If the
-//! writes are only queued, it must be marked three gossip intervals later.
+//! A running writer sends *polls*, which tell the members which writes they should have:
 //!
-//! A writer that has stopped sends no polls. Once all other members have its write, any digest shows
-//! the replica that it is behind, and the replica must be marked within a longer time.
+//! ```text
+//!  another member        the writer sends       the poll         the replica
+//!  has the write         a poll                 arrives          must be marked
+//!  ──────┼─── INTERVALS ──────┼────── delay ───────┼──── GRACE ───────┼──►
+//! ```
 //!
-//! The promise holds while the polls or the digests arrive. Encryption hides which datagrams these are,
-//! so the oracle takes every short datagram for one.
+//! That other member is the *witness*, and the write is then *due*. The rule applies if the due writes that the replica
+//! lacks are enough to make the writer *busy*. A replica that has been told of skipped writes gets no grace.
+//!
+//! A writer that has stopped sends no polls. Once all other members have its write, any digest shows the replica that it is
+//! behind, and the replica must be marked within a longer time.
+//!
+//! Both promises hold only while the polls or the digests arrive.
+
+mod links;
+mod writer;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::mechanisms;
 
+use self::links::{Links, are_connected};
+use self::writer::Writer;
 use super::history::Version;
 use super::map::MapOracle;
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;
-use crate::stress::sim::process::{Pid, Pids, Process, State};
+use crate::stress::sim::process::{Pid, Pids, State};
 use crate::stress::violation::{Verdict, ensure};
 
 /// The manual's time until a skipped replica is marked, in gossip intervals. It is 1.5 s by default.
@@ -28,6 +39,10 @@ const INTERVALS: u32 = 3;
 
 /// The further gossip intervals until a replica is marked that was not skipped.
 const GRACE: u32 = 3;
+
+/// A notice of skipped writes cancels the grace for at least this long: the 2 s after which a writer skips a member, on a
+/// clock that gains 1 %.
+const SKIPPED: Duration = Duration::from_millis(1960);
 
 /// The manual's longest time from a digest that shows a missing write to the mark.
 const KNOWN: Duration = Duration::from_secs(3);
@@ -39,47 +54,28 @@ const LEARNING: u32 = INTERVALS + 12;
 /// A writer is busy with this fraction of `Limits::batch`, which is 32 KiB by default.
 const BUSY: usize = 8;
 
-/// No poll, and no report in answer to a poll, is longer than this many bytes.
-const SHORT: usize = 200;
-
 #[derive(Default)]
 pub(crate) struct LagOracle {
     writers: BTreeMap<Pid, Writer>,
-    /// What has happened to the short datagrams from one process to another.
-    links: BTreeMap<(Pid, Pid), Link>,
+    links: Links,
+    /// The notices of skipped writes that have reached each replica.
+    skips: BTreeMap<Pid, Skips>,
     /// The replicas that report a lag at the moment.
     lagging: Pids,
 }
 
-struct Writer {
-    /// The writer's id in the map.
-    id: u128,
-    /// The writes, by the writer's own count. Ephemeral entries are missing.
-    writes: BTreeMap<u64, Version>,
-    /// For each member, the writer's count when it last heard of a change of that member. The writer
-    /// has sent the earlier writes to an earlier state of the member, or not at all.
-    listed_since: BTreeMap<Pid, u64>,
-    /// For each member, when it came to have how many of the writes.
-    progress: BTreeMap<Pid, Vec<(Duration, u64)>>,
+struct Skips {
+    count: u64,
+    latest: Duration,
 }
 
-impl Writer {
-    /// How many of the writes a member had at `time`.
-    fn count_at(&self, member: Pid, time: Duration) -> Option<u64> {
-        let progress = self.progress.get(&member)?;
-        let (_, count) = progress[..progress.partition_point(|(at, _)| *at <= time)].last()?;
-        Some(*count)
-    }
-}
-
-#[derive(Clone, Copy, Default)]
-struct Link {
-    /// When the first datagram of any length has arrived.
-    opened_at: Option<Duration>,
-    /// When the latest lost datagram was sent.
-    lost_at: Duration,
-    /// The longest delay so far, beyond the latency of the network.
-    delay: Duration,
+/// A replica that lacks writes of a writer.
+#[derive(Clone, Copy)]
+struct Lag {
+    replica: Pid,
+    writer: Pid,
+    /// The number of the first write that the replica lacks.
+    count: u64,
 }
 
 impl LagOracle {
@@ -91,16 +87,7 @@ impl LagOracle {
         length: usize,
         arrival: Option<Duration>,
     ) {
-        let link = self.links.entry(path).or_default();
-        link.opened_at = link.opened_at.or(arrival);
-        let on_time = cluster.now + cluster.scenario.latency;
-        if length > SHORT || arrival == Some(on_time) {
-            return;
-        }
-        match arrival {
-            Some(at) => link.delay = link.delay.max(at - on_time),
-            None => link.lost_at = cluster.now,
-        }
+        self.links.on_datagram(cluster, path, length, arrival);
     }
 
     /// Records the latest write of the map's history.
@@ -108,9 +95,8 @@ impl LagOracle {
         let version = map.next_version() - 1;
         let write = map.write(version);
         let (_, dot) = write.rank;
-        let (writes, listed_since, progress) = Default::default();
-        let new = Writer { id: dot.writer, writes, listed_since, progress };
-        self.writers.entry(write.by).or_insert(new).writes.insert(dot.counter, version);
+        let writer = self.writers.entry(write.by).or_insert_with(|| Writer::new(dot.writer));
+        writer.on_write(dot.counter, version);
     }
 
     /// Records that a process has come to list a member as live.
@@ -118,8 +104,10 @@ impl LagOracle {
         if let Some(writer) = self.writers.get_mut(&pid)
             && let Some(&member) = cluster.pids.get(&member)
         {
-            let count = cluster.processes[pid].endpoint.map_machine().next_dot().counter;
-            writer.listed_since.insert(member, count);
+            writer.on_listed(
+                member,
+                cluster.processes[pid].endpoint.map_machine().next_dot().counter,
+            );
         }
     }
 
@@ -129,26 +117,14 @@ impl LagOracle {
         if !process.is_running_member() || cluster.scenario.config.overlay.is_some() {
             return Ok(());
         }
-        let machine = process.endpoint.map_machine();
-        if !machine.is_lagging() {
-            self.lagging.remove(&pid);
-        } else if self.lagging.insert(pid) {
-            cluster.coverage.count(Counter::Lagging);
-        }
-        let mut behind = Vec::new();
-        for (&by, writer) in self.writers.iter_mut().filter(|(by, _)| **by != pid) {
-            let have = machine.replica().seen().prefix(writer.id);
-            let progress = writer.progress.entry(pid).or_default();
-            if progress.last().is_none_or(|(_, had)| *had < have) {
-                progress.push((cluster.now, have));
-            }
-            behind.extend(writer.writes.range(have..).next().map(|_| (by, have)));
-        }
-        for (by, have) in behind {
-            let (overdue, counter) = if cluster.processes[by].state == State::Stopped {
-                (self.orphaned_write(cluster, map, (by, pid), have), Counter::OrphanJudged)
+        self.record_mark(cluster, pid);
+        self.record_skips(cluster, pid);
+        for lag in self.record_counts(cluster, pid) {
+            let writer = &cluster.processes[lag.writer];
+            let (overdue, counter) = if writer.state == State::Stopped {
+                (self.shown_by_digests(cluster, map, lag), Counter::OrphanJudged)
             } else {
-                (self.overdue_write(cluster, map, (by, pid), have), Counter::LagJudged)
+                (self.shown_by_polls(cluster, map, lag), Counter::LagJudged)
             };
             let Some(write) = overdue else { continue };
             ensure!(
@@ -156,109 +132,131 @@ impl LagOracle {
                 Lag,
                 "{} has been left behind by {} since write {write}, but vouches for its map",
                 process.name,
-                cluster.processes[by].name
+                writer.name
             );
             cluster.coverage.count(counter);
         }
         Ok(())
     }
 
-    /// The first due write that a replica lacks, if the writer's polls must have told the replica so.
-    fn overdue_write(
-        &self,
-        cluster: &Cluster<'_>,
-        map: &MapOracle,
-        (by, pid): (Pid, Pid),
-        have: u64,
-    ) -> Option<Version> {
-        let writer = &self.writers[&by];
+    fn record_mark(&mut self, cluster: &Cluster<'_>, replica: Pid) {
+        if !cluster.processes[replica].endpoint.map_machine().is_lagging() {
+            self.lagging.remove(&replica);
+        } else if self.lagging.insert(replica) {
+            cluster.coverage.count(Counter::Lagging);
+        }
+    }
+
+    /// Records the arrival of a notice. What the replica has made of it plays no part.
+    fn record_skips(&mut self, cluster: &Cluster<'_>, replica: Pid) {
+        let count = mechanisms::used_by(&cluster.processes[replica].endpoint).skip_notices;
+        if count > self.skips.get(&replica).map_or(0, |it| it.count) {
+            self.skips.insert(replica, Skips { count, latest: cluster.now });
+        }
+    }
+
+    /// Records how many writes of each writer the replica has, and returns its lags.
+    fn record_counts(&mut self, cluster: &Cluster<'_>, replica: Pid) -> Vec<Lag> {
+        let seen = cluster.processes[replica].endpoint.map_machine().replica().seen();
+        let mut lags = Vec::new();
+        for (&pid, writer) in self.writers.iter_mut().filter(|(pid, _)| **pid != replica) {
+            let count = seen.prefix(writer.id);
+            writer.on_count(replica, cluster.now, count);
+            if writer.has_written_from(count) {
+                lags.push(Lag { replica, writer: pid, count });
+            }
+        }
+        lags
+    }
+
+    /// The first due write that the replica lacks, if the polls of a busy writer must have marked the replica by now.
+    fn shown_by_polls(&self, cluster: &Cluster<'_>, map: &MapOracle, lag: Lag) -> Option<Version> {
         let interval = longest_interval(cluster);
-        let was_skipped = cluster.processes[pid].endpoint.map_currency().was_skipped();
-        let grace = if was_skipped { Duration::ZERO } else { interval * GRACE };
-        let polled_at = cluster.now.checked_sub(self.delay(cluster, by, pid) + grace)?;
-        let since = polled_at.checked_sub(interval * INTERVALS)?;
-        let first = writer.listed_since.get(&pid).map_or(have, |listed| have.max(*listed));
-        let witnessed = writer.progress.keys().filter_map(|witness| {
-            let count = writer.count_at(*witness, since)?;
-            Some(count).filter(|it| *it > first && self.is_witness(cluster, by, *witness, since))
-        });
-        let due = witnessed.max()?;
-        // A poll needs a session, and so an answer to the writer's handshake.
-        let has_session = self.link(pid, by).opened_at.is_some_and(|at| at < polled_at - interval);
-        let is_polled = has_session
-            && is_connected(cluster, by, pid, since)
-            && self.link(by, pid).lost_at < polled_at - interval;
-        if !is_polled {
+        let arrived_at = cluster.now.checked_sub(self.grace(cluster, lag.replica))?;
+        let polled_at =
+            arrived_at.checked_sub(self.links.delay(cluster, lag.writer, lag.replica))?;
+        let witnessed_at = polled_at.checked_sub(interval * INTERVALS)?;
+        if !are_connected(cluster, lag.writer, lag.replica, witnessed_at)
+            || !self.have_polls_arrived(lag, polled_at - interval)
+        {
             return None;
         }
-        let mut lacking = writer
-            .writes
-            .range(first..due)
-            .map(|(_, it)| *it)
-            .filter(|it| !map.has(pid, *it))
-            .peekable();
-        let oldest = *lacking.peek()?;
-        let busy = (cluster.scenario.config.limits.batch as usize / BUSY).max(1);
-        let mut bytes = 0;
-        let is_busy = lacking.any(|write| {
-            bytes += map.write(write).length.unwrap_or(0);
-            bytes >= busy
-        });
-        is_busy.then_some(oldest)
+        let writer = &self.writers[&lag.writer];
+        let first = lag.count.max(writer.first_sent_to(lag.replica));
+        let due = self.witnessed_count(cluster, lag.writer, witnessed_at)?;
+        let lacking = || writer.writes(first..due).filter(|it| !map.has(lag.replica, *it));
+        lacking().next().filter(|_| is_busy(cluster, map, lacking()))
     }
 
-    /// The first write of a stopped writer that a replica lacks, if digests must have told the replica so.
-    fn orphaned_write(
+    /// How long a replica may wait for due writes after a poll.
+    fn grace(&self, cluster: &Cluster<'_>, replica: Pid) -> Duration {
+        let was_skipped =
+            self.skips.get(&replica).is_some_and(|it| cluster.now < it.latest + SKIPPED);
+        if was_skipped { Duration::ZERO } else { longest_interval(cluster) * GRACE }
+    }
+
+    /// Whether every poll from `since` on has reached the replica. A poll needs a session, and so an earlier answer to the
+    /// writer's handshake.
+    fn have_polls_arrived(&self, Lag { replica, writer, .. }: Lag, since: Duration) -> bool {
+        self.links.was_open_at(replica, writer, since)
+            && self.links.is_lossless_since(writer, replica, since)
+    }
+
+    /// The highest count that a member had at `time`, and has since been able to report to the writer in each interval.
+    fn witnessed_count(&self, cluster: &Cluster<'_>, writer: Pid, time: Duration) -> Option<u64> {
+        let is_witness = |member: &Pid| {
+            let round_trip = self.links.round_trip(cluster, writer, *member);
+            let is_prompt = 2 * round_trip < cluster.scenario.config.gossip_interval;
+            is_prompt && self.links.are_in_touch(cluster, writer, *member, time)
+        };
+        let counts = &self.writers[&writer];
+        counts.readers().filter(is_witness).filter_map(|it| counts.count_at(it, time)).max()
+    }
+
+    /// The first write of a stopped writer that the replica lacks, if digests must have marked the replica by now.
+    fn shown_by_digests(
         &self,
         cluster: &Cluster<'_>,
         map: &MapOracle,
-        (by, pid): (Pid, Pid),
-        have: u64,
+        lag: Lag,
     ) -> Option<Version> {
-        let writer = &self.writers[&by];
-        let stopped_at = cluster.processes[by].stopped_at?;
-        let witnessed = |member: Pid| {
-            let round_trip = self.delay(cluster, pid, member) + self.delay(cluster, member, pid);
-            let limit = KNOWN + longest_interval(cluster) * LEARNING + round_trip;
-            let since = cluster.now.checked_sub(limit).filter(|it| *it >= stopped_at)?;
-            let lost_at = self.link(pid, member).lost_at.max(self.link(member, pid).lost_at);
-            let is_heard = lost_at < since && is_connected(cluster, pid, member, since);
-            writer.count_at(member, since).filter(|_| is_heard)
-        };
-        // `None` is the least value, so every other member must be a witness.
-        let due = cluster.members().filter(|it| *it != pid).map(witnessed).min()??;
-        let mut writes = writer.writes.range(have..due.max(have)).map(|(_, it)| *it);
-        writes.find(|it| !map.has(pid, *it))
+        let mut due = None;
+        // The replica may compare itself with any member, so every member must have the write.
+        for member in cluster.members().filter(|it| *it != lag.replica) {
+            let shown = self.count_in_digests(cluster, lag, member)?;
+            due = Some(shown.min(due.unwrap_or(shown)));
+        }
+        self.writers[&lag.writer].writes(lag.count..due?).find(|it| !map.has(lag.replica, *it))
     }
 
-    /// Whether a member has been able to report its progress to a writer within each interval.
-    fn is_witness(&self, cluster: &Cluster<'_>, by: Pid, member: Pid, since: Duration) -> bool {
-        let round_trip = self.delay(cluster, by, member) + self.delay(cluster, member, by);
-        let lost_at = self.link(by, member).lost_at.max(self.link(member, by).lost_at);
-        let is_prompt = 2 * round_trip < cluster.scenario.config.gossip_interval;
-        is_prompt && lost_at < since && is_connected(cluster, by, member, since)
+    /// The count that the digests of a member have shown for long enough, all of it after the writer's stop.
+    fn count_in_digests(&self, cluster: &Cluster<'_>, lag: Lag, member: Pid) -> Option<u64> {
+        let round_trip = self.links.round_trip(cluster, lag.replica, member);
+        let since =
+            cluster.now.checked_sub(KNOWN + longest_interval(cluster) * LEARNING + round_trip)?;
+        let stopped_at = cluster.processes[lag.writer].stopped_at?;
+        let are_digests_heard =
+            stopped_at <= since && self.links.are_in_touch(cluster, lag.replica, member, since);
+        self.writers[&lag.writer].count_at(member, since).filter(|_| are_digests_heard)
     }
+}
 
-    fn link(&self, from: Pid, to: Pid) -> Link {
-        self.links.get(&(from, to)).copied().unwrap_or_default()
-    }
-
-    fn delay(&self, cluster: &Cluster<'_>, from: Pid, to: Pid) -> Duration {
-        cluster.scenario.latency + self.link(from, to).delay
-    }
+/// Whether these writes are enough to make their writer poll.
+fn is_busy(
+    cluster: &Cluster<'_>,
+    map: &MapOracle,
+    mut writes: impl Iterator<Item = Version>,
+) -> bool {
+    let enough = (cluster.scenario.config.limits.batch as usize / BUSY).max(1);
+    let mut bytes = 0;
+    writes.any(|write| {
+        bytes += map.write(write).length.unwrap_or(0);
+        bytes >= enough
+    })
 }
 
 /// A gossip interval on the slowest clock, which loses 1 %. The margin also covers timers that fire a
 /// microsecond late.
 fn longest_interval(cluster: &Cluster<'_>) -> Duration {
     cluster.scenario.config.gossip_interval * 102 / 100
-}
-
-/// Whether two members have run without a pause from `since` on, and list each other.
-fn is_connected(cluster: &Cluster<'_>, by: Pid, member: Pid, since: Duration) -> bool {
-    let has_run =
-        |it: &Process| it.state != State::Stopped && !it.has_left() && it.paused_until < since;
-    let are_running = has_run(&cluster.processes[by]) && has_run(&cluster.processes[member]);
-    let is_open = !cluster.may_lock_out && cluster.last_nat_drop < Some(since);
-    are_running && is_open && cluster.lists(by, member) && cluster.lists(member, by)
 }

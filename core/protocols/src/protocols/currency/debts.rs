@@ -158,8 +158,7 @@ impl<P: Peer> Currency<P> {
     }
 
     /// Whether a writer or a relay has recently skipped the replica.
-    #[must_use]
-    pub fn was_skipped(&self) -> bool {
+    fn was_skipped(&self) -> bool {
         self.debts.skipped > 0
     }
 

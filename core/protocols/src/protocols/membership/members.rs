@@ -98,7 +98,19 @@ pub struct Members<P: Peer> {
 /// and `Member::detours` are not counted. The counter is ignored when lists are compared or
 /// serialised.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Revision(u64);
+pub struct Revision {
+    changes: u64,
+    unannounced: u64,
+}
+
+impl Revision {
+    /// Counts the changes for which the protocol emits no notice: those that add, change or remove a member that is
+    /// not live, and is not live afterwards.
+    #[must_use]
+    pub fn unannounced(self) -> u64 {
+        self.unannounced
+    }
+}
 
 /// Hides the counter, so that equal lists print the same.
 impl fmt::Debug for Revision {
@@ -136,7 +148,7 @@ impl<P: Peer> Members<P> {
             suspected: 0,
             failed: 0,
             digest: 0,
-            revision: Revision(0),
+            revision: Revision { changes: 0, unannounced: 0 },
         }
     }
 
@@ -299,7 +311,8 @@ impl<P: Peer> Members<P> {
         count(&mut self.suspected, |state| matches!(state, State::Suspected { .. }));
         count(&mut self.failed, |state| state == State::Failed);
         self.peers[index] = member.peer;
-        self.revision.0 += 1;
+        self.revision.changes += 1;
+        self.revision.unannounced += u64::from(!before.is_live() && !member.state.is_live());
     }
 
     /// Adds an entry. It counts as failed until it is changed.
@@ -388,7 +401,8 @@ impl<P: Peer> Members<P> {
     /// Removes the failed and departed members that match the predicate.
     fn forget(&mut self, is_needless: impl Fn(&Member<P>) -> bool) {
         self.list.retain(|member| member.state.is_live() || !is_needless(member));
-        self.revision.0 += 1;
+        self.revision.changes += 1;
+        self.revision.unannounced += 1;
         self.peers.clear();
         self.peers.extend(self.list.iter().map(|member| member.peer));
         self.by_address.rebuild(&self.peers);

@@ -134,11 +134,17 @@ impl Tree {
         }
     }
 
-    pub(super) fn review_members(&mut self, view: &NodeView) {
-        if let Some(plan) = self.plan.as_mut().filter(|it| it.members != view.summary.live) {
-            plan.members = view.summary.live.clone();
+    /// Lets the plan expire if the live members have changed.
+    pub(super) fn review(&mut self, view: &NodeView) {
+        let live = &view.summary.live;
+        // The pointers are equal until the list changes, so an idle node does not visit the members.
+        let Some(plan) = self.plan.as_mut().filter(|it| !Arc::ptr_eq(&it.members, live)) else {
+            return;
+        };
+        if plan.members != *live {
             plan.expire_after(view, CALM);
         }
+        plan.members = live.clone();
     }
 
     fn is_plan_due(&self, view: &NodeView, load: Load) -> bool {

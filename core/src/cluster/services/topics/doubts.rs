@@ -102,7 +102,7 @@ struct Outage {
 impl Lost {
     /// Notes a failure, since a restart takes the failed member off the list at once.
     pub(super) fn on_member(&mut self, lifecycle: LifecycleView<'_>, change: &MemberChange) {
-        if let Notice::Failed { peer, .. } = change.notice
+        if let Some(Notice::Failed { peer, .. }) = change.notice
             && let Some(outage) = self.observe(lifecycle)
         {
             outage.suspects.insert(peer);
