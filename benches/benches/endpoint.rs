@@ -15,6 +15,7 @@ use rumormill_benches::Identity;
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
 use rumormill_core::cluster::config::layers::standard_stack;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::{self, Config, Endpoint};
 use rumormill_protocols::keys::{Key, KeyRing};
 use rumormill_protocols::protocols::streams::Notice::Delivered;

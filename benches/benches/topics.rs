@@ -7,6 +7,7 @@ use std::time::Duration;
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use rumormill_benches::Identity;
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::{Config, Endpoint};
 
 const NOW: Duration = Duration::ZERO;

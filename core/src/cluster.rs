@@ -42,7 +42,7 @@ pub use crate::transport::path::PathStats;
 #[doc(hidden)]
 pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MESSAGE, OverlayConfig, Preset, Scheduler};
-pub use endpoint::{Endpoint, Output};
+pub use endpoint::{Endpoint, EndpointDiagnostics, Output};
 #[doc(hidden)]
 pub use event::queue::EventQueue;
 pub use event::{Event, Warning};

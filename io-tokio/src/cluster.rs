@@ -5,6 +5,7 @@ mod builder;
 #[cfg(feature = "tls")]
 mod certificate;
 mod cork;
+mod diagnostics;
 mod events;
 mod gathering;
 pub mod gauges;
@@ -37,6 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 
 pub use self::resolver::SeedProblem;
 pub use crate::net::addresses::AddressError;
@@ -46,6 +48,7 @@ pub use crate::net::found::SeedFault;
 pub use crate::net::memory::MemoryNetwork;
 pub use crate::net::seed::{InvalidSeed, Seed};
 pub use builder::ClusterBuilder;
+pub use diagnostics::Diagnostics;
 pub use events::Events;
 pub use join_error::JoinError;
 pub use keys::RotateKey;
@@ -95,7 +98,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// | this node's identity and settings | [`address`](Self::address), [`config`](Self::config), [`set_tag`](Self::set_tag), [`set_seeds`](Self::set_seeds) |
 /// | failures and partitions | [`freshness`](Self::freshness), [`forget`](Self::forget) |
 /// | encryption | [`rotate_key`](Self::rotate_key), [`set_encryption`](Self::set_encryption) |
-/// | monitoring | [`metrics`](Self::metrics), [`observe`](Self::observe), [`reachability`](Self::reachability) |
+/// | monitoring | [`metrics`](Self::metrics), [`observe`](Self::observe), [`reachability`](Self::reachability), [`diagnostics`](Self::diagnostics) |
 /// | other ways to stop | [`leave_within`](Self::leave_within), [`abort`](Self::abort), [`closed`](Self::closed) |
 ///
 /// All methods are cancel safe. The synchronous ones read local state, and work after the node has stopped, too.
@@ -159,15 +162,6 @@ impl Cluster {
         self.shared.security.is_encrypted() || self.shared.lock().endpoint.is_encrypted()
     }
 
-    /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy).
-    #[must_use]
-    pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
-        if self.shared.security.is_encrypted() {
-            return Vec::new();
-        }
-        self.shared.lock().endpoint.members_without_forward_secrecy()
-    }
-
     /// Moves on to another stage of [encryption](Config::encryption). A node that requires [forward
     /// secrecy](Config::forward_secrecy) always stays at the final stage.
     pub fn set_encryption(&self, stage: Encryption) {
@@ -211,29 +205,6 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.forget_failed(now, force))
     }
 
-    /// The members that are not on the member list, but still count as recipients of confirmed
-    /// messages. Either another member has taken their address, or this node remembers them from
-    /// before its restart; see [`ClusterBuilder::data_dir`].
-    #[must_use]
-    pub fn absent_members(&self) -> Vec<Member> {
-        self.shared.lock().endpoint.absent_members()
-    }
-
-    /// The [complete seeds](Scheduler::CompleteSeeds) that do not answer a node without a majority. Another side
-    /// of a partition may run there, so the node forgets no member. Empty while the node has a majority.
-    #[must_use]
-    pub fn silent_seeds(&self) -> Vec<SocketAddr> {
-        self.shared.lock().endpoint.silent_seeds()
-    }
-
-    /// The members that have left the cluster and are no longer on the member list, but are still
-    /// remembered. Unlike [absent](Self::absent_members) members, they are not recipients of
-    /// confirmed messages. Only a key rotation waits for them.
-    #[must_use]
-    pub fn departed_members(&self) -> Vec<Member> {
-        self.shared.lock().endpoint.departed_members()
-    }
-
     /// The smoothed round-trip time to a member, from acknowledgements and probes. `None` before
     /// the first sample.
     #[must_use]
@@ -246,12 +217,6 @@ impl Cluster {
     #[must_use]
     pub fn path_stats(&self, id: SocketPeer) -> Option<PathStats> {
         self.shared.lock().endpoint.path_stats(id)
-    }
-
-    /// The neighbours, and their roles in the broadcast trees.
-    #[must_use]
-    pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
-        self.shared.lock().endpoint.links()
     }
 
     /// The size of the cluster. In overlay mode, where a node knows only some of the members, this is `None` until the
@@ -280,12 +245,6 @@ impl Cluster {
         let mut metrics = state.endpoint.metrics();
         metrics.confirmations.refused = state.refused_confirmations;
         metrics
-    }
-
-    /// The last 20 messages that this node has sent or received, the latest first.
-    #[must_use]
-    pub fn recent_messages(&self) -> Vec<RecentMessage> {
-        self.shared.lock().endpoint.recent_messages()
     }
 
     /// Whether the node has joined, has copied the map, and still reaches its cluster: the answer to a
@@ -383,26 +342,6 @@ impl Cluster {
         })
     }
 
-    /// The seeds that are host names, with the usable addresses to which each last resolved.
-    #[must_use]
-    pub fn resolved_seeds(&self) -> BTreeMap<String, Vec<SocketAddr>> {
-        self.shared.lock().seeds.resolved.clone()
-    }
-
-    /// The seeds whose latest lookup has failed, wholly or in part. While there is one, the node forgets no member by
-    /// its [complete seeds](Scheduler::CompleteSeeds).
-    #[must_use]
-    pub fn seed_problems(&self) -> Vec<SeedProblem> {
-        self.shared.lock().seeds.problems.clone()
-    }
-
-    /// The live members that the [complete seeds](Scheduler::CompleteSeeds) have omitted for more than 45 s. The node
-    /// forgets no member by such seeds.
-    #[must_use]
-    pub fn members_missing_from_seeds(&self) -> Vec<Member> {
-        self.shared.lock().endpoint.members_missing_from_seeds()
-    }
-
     /// Replaces the seeds.
     ///
     /// # Errors
@@ -463,12 +402,6 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.leave_within(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
-    }
-
-    /// The lagging subscribers and replicas that [`leave`](Self::leave) keeps waiting for beyond its timeout.
-    #[must_use]
-    pub fn catching_up(&self) -> Vec<Member> {
-        self.shared.lock().endpoint.catching_up()
     }
 
     /// After [`leave`](Self::leave): all that remained unconfirmed, even if it was no error.

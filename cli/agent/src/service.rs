@@ -121,7 +121,7 @@ impl Service {
         Ok(Sent {
             origin: self.cluster.id().to_string(),
             sequence,
-            neighbors: self.cluster.links().len(),
+            neighbors: self.cluster.diagnostics().links().len(),
         })
     }
 
@@ -142,7 +142,7 @@ impl Service {
 
     pub(super) fn members(&self) -> Vec<Member> {
         let members = self.cluster.members();
-        let links = self.cluster.links();
+        let links = self.cluster.diagnostics().links();
         let Metrics {
             held_back_by,
             lagging_subscribers,
@@ -172,13 +172,13 @@ impl Service {
     pub(super) fn status(&self) -> Status {
         let cluster = &self.cluster;
         let members = self.members();
-        let messages = cluster.recent_messages();
+        let messages = cluster.diagnostics().recent_messages();
         let config = cluster.config();
         let metrics = cluster.metrics();
         let problem = cluster.readiness().err();
         let prediction = Prediction::new(&config);
         let connections = cluster.connections();
-        let absent = cluster.absent_members();
+        let absent = cluster.diagnostics().absent_members();
         let certificates = self.certificates();
         let forward_secrecy = match certificates.cluster {
             Some(_) => ForwardSecrecy::Require,
@@ -186,7 +186,7 @@ impl Service {
         };
         let exposed = match forward_secrecy {
             ForwardSecrecy::Off => Vec::new(),
-            _ => cluster.members_without_forward_secrecy(),
+            _ => cluster.diagnostics().members_without_forward_secrecy(),
         };
         Status {
             version: env!("CARGO_PKG_VERSION"),
@@ -217,10 +217,20 @@ impl Service {
                 .latest_reachability()
                 .map(|it| it.started.as_millis() as u64),
             members,
-            silent_seeds: cluster.silent_seeds().iter().map(ToString::to_string).collect(),
+            silent_seeds: cluster
+                .diagnostics()
+                .silent_seeds()
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             seed_problems: SeedProblem::all_of(cluster),
             absent: absent.iter().map(|it| Member::new(it, None)).collect(),
-            departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
+            departed: cluster
+                .diagnostics()
+                .departed_members()
+                .iter()
+                .map(|it| Member::new(it, None))
+                .collect(),
             map: cluster.map().status(),
             gauges: cluster.gauges(),
             services: Services {

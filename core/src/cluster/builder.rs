@@ -116,7 +116,7 @@ impl EndpointBuilder {
     }
 
     /// Makes the node durable. The node starts with the map and the members in `snapshot`, and
-    /// [`Endpoint::poll_commit`] yields the changes to store.
+    /// [`Output::Commit`](crate::cluster::Output::Commit) has the changes to store.
     ///
     /// The snapshot also holds the epoch (the start time) of the previous run. If the new epoch is
     /// not greater, the node raises it; see [`Endpoint::id`].
@@ -168,7 +168,7 @@ impl EndpointBuilder {
     }
 
     /// Provides the stored states of durable protocols: for each name, the latest record that
-    /// [`Endpoint::poll_protocol_commit`] has yielded. Pass no records for a new node.
+    /// [`Output::ProtocolCommit`](crate::cluster::Output::ProtocolCommit) has yielded. Pass no records for a new node.
     pub fn protocol_storage(
         mut self,
         records: impl IntoIterator<Item = (String, Vec<u8>)>,

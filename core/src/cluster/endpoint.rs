@@ -1,7 +1,8 @@
-//! `Endpoint`: its parts, and its diagnostics. The submodules add the methods of the event loop and
+//! `Endpoint`: its parts, and its counters. The submodules add the methods of the event loop and
 //! of each service. Rustdoc lists them in the order of the modules, so `event_loop` must stay the
 //! first module with public methods.
 
+pub mod adapter;
 mod collecting;
 mod dispatch;
 mod event_loop;
@@ -15,15 +16,20 @@ mod misuse;
 mod output;
 mod placement;
 pub mod queueing;
+pub mod queues;
 pub mod securing;
 mod segments;
 mod turnover;
 mod unanswered;
 
+// Rustdoc lists its section last.
+mod diagnostics;
+
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+pub use self::diagnostics::EndpointDiagnostics;
 use self::misuse::{EpochCheck, TimeCheck};
 pub use self::output::Output;
 use rumormill_contract::SocketPeer;
@@ -59,8 +65,8 @@ use crate::transport::path::PathStats;
 /// answer. Begin with [`builder`](Self::builder), and end with
 /// [`leave`](Self::leave). The page `docs/embedding.md` of the manual is the guide.
 ///
-/// The other methods are grouped by service. Their `poll_*` methods each read one of the queues that
-/// `poll` merges. Only [`poll_notice`](Self::poll_notice) is needed beside `poll`, for a hosted protocol.
+/// The other methods are grouped by service. A hosted protocol's notices have the application's types, so
+/// [`poll_notice`](Self::poll_notice) fetches them once `poll` has announced them.
 ///
 /// | service | begin with |
 /// |---|---|

@@ -290,7 +290,7 @@ pub enum Warning {
         /// The members that have them.
         have: u32,
     },
-    /// A member that this node [remembers](super::Endpoint::absent_members) has not answered yet.
+    /// A member that this node [remembers](super::EndpointDiagnostics::absent_members) has not answered yet.
     #[error(
         "{0} was a member before this node restarted, and does not answer; check firewalls, and that it runs with \
          the same key, transport and TLS settings, or forget it if it is gone for good"

@@ -27,6 +27,7 @@ use proptest::prelude::*;
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::{Epoch, SocketPeer};
 use rumormill_core::cluster::config::layers::MachineSettings;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{
     Config, Endpoint, EndpointBuilder, Event, MAX_MESSAGE, OverlayConfig, Preset, Warning,

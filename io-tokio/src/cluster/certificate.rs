@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use tokio::time::timeout;
 
 use super::shared::Shared;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::placement::Job;
 use rumormill_core::cluster::queries::{Query, RequestId};
 

@@ -35,6 +35,7 @@ use std::sync::Arc;
 use std::task::{Poll, Waker};
 
 use rumormill_contract::{Protocol, SocketPeer};
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 pub use rumormill_core::cluster::hosting::*;
 use tokio::sync::Mutex;
 

@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use tokio::time::sleep;
 
 use super::shared::Shared;

@@ -34,6 +34,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::endpoint::queueing::submit_query;
+use rumormill_core::cluster::endpoint::queues::Queues;
 pub use rumormill_core::cluster::queries::*;
 use tokio::task::coop;
 use tokio::time::timeout;

@@ -11,7 +11,6 @@ use rumormill_protocols::protocols::search::{Failure, Mode};
 use tokio::sync::mpsc;
 
 use super::Cluster;
-use crate::catalogue::QueryCounters;
 
 /// The hits of a search, as a [`Stream`]. It ends with the search, after about eight probe intervals.
 #[derive(Debug)]
@@ -40,12 +39,6 @@ impl Cluster {
             state.waiters.searches.insert(state.endpoint.search(now, query, mode)?, found);
             Ok(Search(hits))
         })
-    }
-
-    /// The counters of the queries that this node has received.
-    #[must_use]
-    pub fn catalogue_metrics(&self) -> QueryCounters {
-        self.shared.lock().catalogue_metrics
     }
 }
 

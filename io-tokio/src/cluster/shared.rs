@@ -16,6 +16,7 @@ use std::time::Duration;
 use std::{mem, ptr};
 
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::hosting::ProtocolCommit;
 use rumormill_core::cluster::{Endpoint, Event, Requirement};
 use rumormill_protocols::protocols::key_rotation::OperationId;

@@ -9,6 +9,8 @@ use std::time::Duration;
 use std::{iter, mem};
 
 use rumormill_core::cluster::Event;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_protocols::driver::transmit::Transmits;
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;

@@ -30,6 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Poll, Waker, ready};
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 pub use rumormill_core::cluster::topics::*;
 use rumormill_protocols::protocols::topics::Deliveries;
 

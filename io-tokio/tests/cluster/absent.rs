@@ -108,7 +108,7 @@ async fn restarted_nodes_miss_a_member_wherever_they_run() -> Result {
         stop(site.start("abc").await?, End::Crash).await?;
         let nodes = site.start(hosts).await?;
         for node in &nodes {
-            assert_eq!(names(&node.absent_members()), "a", "{hosts}");
+            assert_eq!(names(&node.diagnostics().absent_members()), "a", "{hosts}");
             assert_eq!((all(node).await, &*awaited(node).await), (None, "a"), "{hosts}");
         }
         let free = hosts.find('.').expect("a free host");
@@ -126,7 +126,7 @@ async fn a_process_accounts_for_one_of_two_twins() -> Result {
         let site = Site::durable()?;
         stop(site.start("Aab").await?, End::Crash).await?;
         for node in &site.start(hosts).await? {
-            assert_eq!(names(&node.absent_members()), absent, "{hosts}");
+            assert_eq!(names(&node.diagnostics().absent_members()), absent, "{hosts}");
         }
     }
     Ok(())
@@ -254,7 +254,7 @@ async fn a_node_remembers_more_departed_members_than_it_tries_as_seeds() -> Resu
         stop([node(&network).seed(address(0)).join().await?], End::Leave).await?;
     }
     first.leave().await?;
-    assert_eq!(durable.start().await?.departed_members().len(), 40);
+    assert_eq!(durable.start().await?.diagnostics().departed_members().len(), 40);
     Ok(())
 }
 

@@ -86,7 +86,7 @@ async fn an_adopted_directory_keeps_its_map_and_loses_its_members_for_good() -> 
     for source in [Some("rumormill"), None] {
         // The seed is silent, so the node never has a member list of its own to store.
         let clone = staging(&network, directory.path(), source).seed("127.0.0.1:9").start().await?;
-        assert_eq!(clone.absent_members(), []);
+        assert_eq!(clone.diagnostics().absent_members(), []);
         assert_eq!(clone.map().get("flag"), Some("on".into()));
         assert_eq!(foreign_writer(&clone).await, None);
         clone.abort().await;
@@ -111,7 +111,7 @@ async fn an_adopted_map_spreads_in_its_new_cluster_whose_members_are_remembered(
     clone.abort().await;
     peer.abort().await;
     let restarted = adopting.start().await?;
-    assert_eq!(restarted.absent_members().len(), 1);
+    assert_eq!(restarted.diagnostics().absent_members().len(), 1);
     assert_eq!(restarted.map().get("flag"), None);
     Ok(())
 }

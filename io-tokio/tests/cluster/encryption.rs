@@ -119,7 +119,9 @@ async fn members_without_forward_secrecy_are_named_through_an_upgrade_and_a_roll
         let other =
             with_secrecy(&network, setting).bind("127.0.0.1:9").seed(seed.address()).join().await?;
         assert_all_confirm(&[seed.clone(), other.clone()]).await?;
-        let named = Vec::from_iter(seed.members_without_forward_secrecy().iter().map(|it| it.id()));
+        let named = Vec::from_iter(
+            seed.diagnostics().members_without_forward_secrecy().iter().map(|it| it.id()),
+        );
         assert_eq!(named, Vec::from_iter((setting == ForwardSecrecy::Off).then(|| other.id())));
         other.leave().await?;
     }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_protocols::protocols::key_rotation::Progress;
 use rumormill_tokio::cluster::{
     Cluster, ClusterBuilder, Endpoint, Event, Member, MemoryNetwork, NextKey, RotateOptions,

@@ -47,13 +47,13 @@ async fn a_minority_forgets_nobody_until_all_complete_seeds_answer() -> Result {
     network.set_name(SEEDS, (0..3).map(address));
     sleep(secs(200)).await;
     assert!(!confirms(&pods[0]).await);
-    assert_eq!(pods[0].silent_seeds(), [address(2)]);
+    assert_eq!(pods[0].diagnostics().silent_seeds(), [address(2)]);
 
     pods[2].abort().await;
     network.set_name(SEEDS, (0..2).map(address));
     sleep(secs(30)).await;
     assert!(confirms(&pods[0]).await);
-    assert_eq!(pods[0].silent_seeds(), []);
+    assert_eq!(pods[0].diagnostics().silent_seeds(), []);
     Ok(())
 }
 

@@ -118,7 +118,7 @@ async fn a_restarted_node_does_not_join_another_cluster_at_the_addresses_that_it
         let _other = at(&network, 11, "", if seeds.is_empty() { &[2] } else { &[] }).join().await?;
         sleep(secs(20)).await;
         let restarted = durable.start().await?;
-        assert_eq!(restarted.absent_members().len(), 1);
+        assert_eq!(restarted.diagnostics().absent_members().len(), 1);
         sleep(secs(100)).await;
         assert_eq!(live(&restarted), [address(1)]);
         assert_eq!(live(&newcomer), [2, 11].map(address));

@@ -150,7 +150,9 @@ async fn a_new_file_has_the_members_and_the_hidden_entries_and_is_private() -> R
     let (second, _directory) = start_with(&fs::read(&file)?).await?;
     let status = second.map().status();
     assert_eq!((status.keys, status.hidden, status.tombstones), (2, 1, 2));
-    assert!(matches!(&second.absent_members()[..], [member] if member.name() == "n1"));
+    assert!(
+        matches!(&second.diagnostics().absent_members()[..], [member] if member.name() == "n1")
+    );
     Ok(())
 }
 

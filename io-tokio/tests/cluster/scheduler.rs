@@ -319,12 +319,14 @@ async fn a_list_that_lacks_a_live_member_forgets_nobody_until_it_has_been_comple
             _ => false,
         };
         assert!(drain(&mut pod.observe_members()).iter().any(names_it));
-        assert!(matches!(&pod.members_missing_from_seeds()[..], [it] if it.id() == omitted.id()));
+        assert!(
+            matches!(&pod.diagnostics().members_missing_from_seeds()[..], [it] if it.id() == omitted.id())
+        );
     }
     pods.publish();
     sleep(secs(44)).await;
     assert!(pods.running.iter().all(|it| failed(it) == 3 && !confirms(it)));
-    assert!(pods.running.iter().all(|it| it.members_missing_from_seeds().is_empty()));
+    assert!(pods.running.iter().all(|it| it.diagnostics().members_missing_from_seeds().is_empty()));
     sleep(secs(30)).await;
     pods.assert_available("the list is complete").await;
     Ok(())
@@ -489,7 +491,7 @@ async fn a_file_supplies_the_seeds_and_a_bad_file_forgets_nobody() -> Result {
         text.map_or_else(|| fs::remove_file(&path), |text| fs::write(&path, text))?;
         sleep(secs(40)).await;
         for pod in &pods.running {
-            assert_eq!(pod.resolved_seeds()[&seed.to_string()], kept);
+            assert_eq!(pod.diagnostics().resolved_seeds()[&seed.to_string()], kept);
             assert_eq!(failed(pod), 3, "{text:?}");
         }
     }
@@ -499,7 +501,7 @@ async fn a_file_supplies_the_seeds_and_a_bad_file_forgets_nobody() -> Result {
 
     write(&kept[..2])?;
     sleep(secs(2)).await;
-    assert_eq!(pods.running[0].resolved_seeds()[&seed.to_string()], kept[..2]);
+    assert_eq!(pods.running[0].diagnostics().resolved_seeds()[&seed.to_string()], kept[..2]);
     Ok(fs::remove_file(&path)?)
 }
 

@@ -28,7 +28,7 @@ fn file(text: &str) -> Result<(NamedTempFile, Seed)> {
 }
 
 fn faults(node: &Cluster) -> Vec<SeedFault> {
-    node.seed_problems().iter().map(|it| it.fault).collect()
+    node.diagnostics().seed_problems().iter().map(|it| it.fault).collect()
 }
 
 #[tokio::test(start_paused = true)]
@@ -38,7 +38,9 @@ async fn a_file_with_a_dead_name_serves_for_joining_and_forgets_nobody() -> Resu
     let pod = |number| host(&network, number).scheduler(Scheduler::CompleteSeeds).expected_size(1);
     let lost = pod(1).join().await?;
     let survivor = pod(2).seed(&seed).join().await?;
-    assert!(survivor.seed_problems()[0].cause.starts_with("cannot look up retired:7101"));
+    assert!(
+        survivor.diagnostics().seed_problems()[0].cause.starts_with("cannot look up retired:7101")
+    );
 
     fs::write(&file, "10.0.0.2:7101\nretired:7101\n")?;
     network.crash(lost.address()).await?;
@@ -74,7 +76,7 @@ async fn a_seed_without_an_address_is_named_with_its_cause() -> Result {
     ] {
         let node = node(&network).bind("10.0.0.1:0").seed(&seed).start().await?;
         until(|| faults(&node) == [fault]).await;
-        let problem = &node.seed_problems()[0];
+        let problem = &node.diagnostics().seed_problems()[0];
         assert!(problem.seed == seed && problem.cause.contains(cause), "{problem:?}");
         assert_eq!(node.readiness(), Err(NotReady::NoSeedAddress));
     }
@@ -91,7 +93,7 @@ async fn a_seed_may_have_a_comment_and_take_the_fixed_port_of_the_node() -> Resu
 
     let reconfigured = host(&network, 4).start().await?;
     reconfigured.set_seeds([seed.clone()])?;
-    until(|| reconfigured.resolved_seeds()[&seed.to_string()] == [address(1)]).await;
+    until(|| reconfigured.diagnostics().resolved_seeds()[&seed.to_string()] == [address(1)]).await;
 
     let error = node(&network).seed(seed).join().await.expect_err("its port is not fixed");
     assert!(format!("{error:?}").contains("add the port"), "{error:?}");

@@ -24,7 +24,7 @@ async fn search_size_and_aggregate_work_with_a_list_and_with_an_overlay() -> Res
         let hit = search.next().await.expect("a node has it");
         assert_eq!((hit.from.id(), hit.results), (nodes[3].id(), vec!["track 3.flac".into()]));
         assert_eq!(search.next().await, None);
-        assert_eq!(nodes[3].catalogue_metrics().answered, 1);
+        assert_eq!(nodes[3].diagnostics().catalogue_metrics().answered, 1);
 
         let aggregate = nodes[0].aggregate().expect("a round has ended");
         assert!(

@@ -61,7 +61,10 @@ async fn a_cluster_restarts_without_seeds_and_knows_its_size() -> Result {
         ),
         "{refused:?}"
     );
-    assert_eq!(b.absent_members().iter().map(|it| it.name()).collect::<Vec<_>>(), ["n0"]);
+    assert_eq!(
+        b.diagnostics().absent_members().iter().map(|it| it.name()).collect::<Vec<_>>(),
+        ["n0"]
+    );
 
     // The node has a new address, and is recognised by its name.
     let _a = durable(&network, root.path(), 0).bind("127.0.0.1:7200").join().await?;
@@ -192,7 +195,7 @@ async fn a_file_of_format_1_opens() -> Result {
     );
     let status = node.map().status();
     assert_eq!((status.hidden, status.tombstones), (1, 2));
-    assert!(matches!(&node.absent_members()[..], [member] if member.name() == "n1"));
+    assert!(matches!(&node.diagnostics().absent_members()[..], [member] if member.name() == "n1"));
     Ok(())
 }
 

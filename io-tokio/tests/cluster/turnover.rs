@@ -269,7 +269,7 @@ async fn a_member_that_takes_over_a_name_or_an_address_replaces_no_further_membe
         let _pod = builder.join().await?;
         sleep(secs(30)).await;
         assert!(pods.failed().contains(&"pod-2".into()), "{keeps_name}, {keeps_address}");
-        assert!(pods.running[0].absent_members().is_empty());
+        assert!(pods.running[0].diagnostics().absent_members().is_empty());
     }
     Ok(())
 }

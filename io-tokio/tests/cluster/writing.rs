@@ -125,7 +125,7 @@ async fn a_node_that_is_rightly_alone_writes_at_once() -> Result {
 
     let single = node(&network).config(config(|it| it.expected_size = Some(1))).join().await?;
     node(&network).seed(single.address()).join().await?.abort().await;
-    until(|| single.links().is_empty()).await;
+    until(|| single.diagnostics().links().is_empty()).await;
     Ok(write(&single).await?)
 }
 

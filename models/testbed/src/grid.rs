@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_core::cluster::{Config, Endpoint};
 

@@ -7,6 +7,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::network::Bottleneck;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};

@@ -5,6 +5,7 @@ use std::iter;
 use std::time::Duration;
 
 use rumormill_core::cluster::Config;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 

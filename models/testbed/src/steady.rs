@@ -4,6 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};

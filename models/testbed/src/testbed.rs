@@ -10,6 +10,8 @@ use rumormill_contract::bytes::Bytes;
 use rumormill_contract::reach::Outcome;
 use rumormill_contract::wire::{Label, decode_frame};
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Change, WatchId, Write, WriteError};
 use rumormill_core::cluster::network::{Bottleneck, Impairment, Network, Traffic};

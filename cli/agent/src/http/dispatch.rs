@@ -183,7 +183,7 @@ async fn ready(service: &Service) -> Response {
             "the map does not fit into the node"
         }
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
-        (Ok(()), _) if service.cluster.links().is_empty() => MAY_BE_FOUND,
+        (Ok(()), _) if service.cluster.diagnostics().links().is_empty() => MAY_BE_FOUND,
         (Ok(()), _) => COPYING,
     };
     text(StatusCode::SERVICE_UNAVAILABLE, obstacle)

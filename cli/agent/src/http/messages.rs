@@ -64,7 +64,10 @@ impl Exchange {
             return Err(Failure::invalid(SendError::Overlay));
         }
         let proof = &service.send(message, &wanted).await.map_err(Failure::unavailable)?;
-        Ok(confirmed(&Confirmed { proof, neighbors: service.cluster.links().len() }, Some(proof)))
+        Ok(confirmed(
+            &Confirmed { proof, neighbors: service.cluster.diagnostics().links().len() },
+            Some(proof),
+        ))
     }
 
     /// `GET /events`: broadcasts and membership changes, as server-sent events.

@@ -283,7 +283,7 @@ impl Proof {
         sender: &Cluster,
         observer: &Cluster,
     ) -> BTreeMap<String, State> {
-        let absent = observer.absent_members();
+        let absent = observer.diagnostics().absent_members();
         let entry = |&id: &SocketPeer| {
             let member =
                 observer.member(id).or_else(|| absent.iter().find(|it| it.id() == id).cloned())?;

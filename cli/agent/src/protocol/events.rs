@@ -121,7 +121,7 @@ impl<'a> Encoder<'a> {
     /// Builds the record of a membership change. The record shows the member's current overlay
     /// links, which may have changed since the event.
     fn member(&self, change: &'static str, member: &cluster::Member) -> Record<'static> {
-        let links = self.links.get_or_init(|| self.cluster.links()).get(&member.id());
+        let links = self.links.get_or_init(|| self.cluster.diagnostics().links()).get(&member.id());
         let links = member.is_live().then(|| links.copied().unwrap_or_default());
         let cause = member.cause().map(|cause| format!("{cause:?}").to_lowercase());
         let change = self.cluster.config().overlay.is_none().then_some(change);

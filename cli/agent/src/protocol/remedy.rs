@@ -21,7 +21,7 @@ pub(super) fn remedy(cluster: &Cluster, why: Uncertainty) -> String {
         Uncertainty::BelowExpectedSize { absent: 1.., .. } => format!(
             "check firewalls, and wait for the absent members: {}; if they are gone for good, remove them with \
              `rumormill members forget --failed`",
-            names(&cluster.absent_members())
+            names(&cluster.diagnostics().absent_members())
         ),
         Uncertainty::BelowExpectedSize { .. } => {
             "check firewalls, and wait for the other members; if they are gone for good, lower any --expected-size \

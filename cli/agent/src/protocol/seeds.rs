@@ -24,8 +24,10 @@ pub struct SeedProblem {
 
 impl SeedProblem {
     pub(crate) fn all_of(cluster: &Cluster) -> Vec<Self> {
-        let of_lookups = cluster.seed_problems().into_iter().map(Self::of_lookup);
-        of_lookups.chain(Self::of_omitted(&cluster.members_missing_from_seeds())).collect()
+        let of_lookups = cluster.diagnostics().seed_problems().into_iter().map(Self::of_lookup);
+        of_lookups
+            .chain(Self::of_omitted(&cluster.diagnostics().members_missing_from_seeds()))
+            .collect()
     }
 
     fn of_lookup(problem: cluster::SeedProblem) -> Self {

@@ -70,7 +70,7 @@ impl Service {
         let cluster = &self.cluster;
         let is_new = cluster.address().ip().is_loopback()
             || cluster.freshness() == Err(Stale::Uncertain(Uncertainty::JustStarted));
-        is_new && cluster.readiness().is_ok() && cluster.links().is_empty()
+        is_new && cluster.readiness().is_ok() && cluster.diagnostics().links().is_empty()
     }
 
     /// Returns the mark to send at the end of a key listing. `start` is the mark from when the

@@ -109,7 +109,12 @@ impl Service {
             let result = self.write_one(write, if is_awaited { wait } else { Wait::Local }).await;
             proof = result.map_err(|error| refusal(&self.cluster, error, wait, made))?;
         }
-        Ok(Written { writes: count, neighbors: self.cluster.links().len(), mark: None, proof })
+        Ok(Written {
+            writes: count,
+            neighbors: self.cluster.diagnostics().links().len(),
+            mark: None,
+            proof,
+        })
     }
 
     async fn write_one(&self, write: Write, wait: Wait<'_>) -> Result<Option<Proof>, WriteError> {

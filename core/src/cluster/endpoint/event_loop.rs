@@ -4,22 +4,17 @@ use core::iter;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use rumormill_protocols::driver::transmit::Transmits;
 use rumormill_protocols::driver::{Dropped, MAX_TIMERS, SendFailure, Transmit};
 
+use super::adapter::Adapter;
 use super::{Endpoint, Output};
-use crate::cluster::event::messages::Messages;
-use crate::cluster::{EndpointBuilder, Event, roll_call};
+use crate::cluster::{EndpointBuilder, roll_call};
 
 /// # The event loop
 impl Endpoint {
     /// Returns the next output of any service. Services are polled round-robin, so a busy service
     /// cannot starve the others. After each input, call this until it returns `None`, and then call
     /// [`poll_transmit`](Self::poll_transmit).
-    ///
-    /// To read each service at its own pace, use [`poll_event`](Self::poll_event),
-    /// [`poll_readable`](Self::poll_readable) and similar methods instead. `poll` drains the same
-    /// queues as these methods.
     pub fn poll(&mut self, now: Duration) -> Option<Output> {
         self.check_time(now);
         let output = self.next_output(now)?;
@@ -117,52 +112,6 @@ impl Endpoint {
 
 /// # Optional calls of an event loop
 impl Endpoint {
-    /// Refills `transmits` with the next datagrams, and returns whether there are any. The caller
-    /// must have sent the previous contents of `transmits`. Unlike `poll_transmit`, this does not
-    /// close open batches of publications. Shared with the tokio adapter; not part of the public
-    /// API.
-    #[doc(hidden)]
-    pub fn take_transmits(&mut self, transmits: &mut Transmits) -> bool {
-        if !self.is_closed() {
-            self.flush_paths(true);
-        }
-        let has_any = self.transport.datagrams.take_transmits(transmits);
-        let crossing = transmits.lengths().filter(|(to, _)| self.view.is_in_another_zone(*to));
-        self.metrics.cross_zone_bytes += crossing.map(|(_, length)| length as u64).sum::<u64>();
-        has_any
-    }
-
-    /// Processes the datagrams that the socket has received together, and calls `on_dropped` for each
-    /// invalid one. [`handle_datagram`](Self::handle_datagram) passes a batch of one. Shared with the
-    /// tokio adapter; not part of the public API.
-    #[doc(hidden)]
-    pub fn handle_datagrams(
-        &mut self,
-        now: Duration,
-        source: SocketAddr,
-        datagrams: &mut dyn ExactSizeIterator<Item = &mut [u8]>,
-        on_dropped: &mut dyn FnMut(Dropped),
-    ) {
-        if self.is_closed() {
-            return;
-        }
-        self.check_time(now);
-        self.advance(now);
-        while let Some(datagram) = datagrams.next().filter(|_| !self.is_closed()) {
-            let frame = self.open_datagram(source, datagram);
-            if frame.is_some_and(|(source, frame)| self.transport.extend_run(source, frame)) {
-                continue;
-            }
-            self.receive_run();
-            self.receive_datagram(source, frame);
-            self.last_dropped().into_iter().for_each(&mut *on_dropped);
-            if frame.is_some() && datagrams.len() > 0 {
-                self.transport.begin_run();
-            }
-        }
-        self.receive_run();
-    }
-
     /// Whether so much output is queued that the caller should transmit before it passes more
     /// input.
     #[must_use]
@@ -186,24 +135,6 @@ impl Endpoint {
         self.transport.datagrams.receive_failed();
     }
 
-    /// The next event. Once 1 MiB of events is unread, the node applies backpressure to the
-    /// senders.
-    pub fn poll_event(&mut self) -> Option<Event> {
-        self.events
-            .queue
-            .pop()
-            .inspect(|_| self.services.broadcast.backpressure.on_event_read(self.view.now))
-    }
-
-    /// The next events, if they are messages that share a buffer. This is faster than a call of
-    /// `poll_event` for each. Shared with the tokio adapter; not part of the public API.
-    #[doc(hidden)]
-    pub fn poll_messages(&mut self) -> Option<Messages> {
-        let messages = self.events.queue.pop_messages()?;
-        self.services.broadcast.backpressure.on_event_read(self.view.now);
-        Some(messages)
-    }
-
     /// Sets the wall-clock time that corresponds to `now`.
     ///
     /// This call is optional. Without it, the node estimates the wall-clock time as its epoch (its
@@ -216,17 +147,5 @@ impl Endpoint {
     pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
         self.view.advance(now);
         self.view.set_system_time(since_1970);
-    }
-
-    /// Sets the clocks only if they reveal a pause. Frequent calls of `set_system_time` would divide
-    /// a pause of the event loop into steps too short to notice. Shared with the tokio adapter; not
-    /// part of the public API.
-    #[doc(hidden)]
-    pub fn detect_pause(&mut self, now: Duration, since_1970: Duration) {
-        if !self.is_closed() && self.view.reveals_pause(now, since_1970) {
-            self.set_system_time(now, since_1970);
-            let freshness = self.map_freshness();
-            self.services.map.watches.set_freshness(freshness);
-        }
     }
 }

@@ -7,11 +7,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use rumormill_contract::subject::Subject;
 use rumormill_contract::{CallId, Callable, Protocol, SocketPeer};
 
 use super::Endpoint;
-use crate::cluster::hosting::{ProtocolCommit, ProtocolError, ProtocolStatus};
+use super::adapter::Adapter;
+use super::queues::Queues;
+use crate::cluster::hosting::{ProtocolError, ProtocolStatus};
 
 /// # Hosted protocols
 impl Endpoint {
@@ -42,7 +43,7 @@ impl Endpoint {
     }
 
     /// Begins a call to a hosted protocol. [`poll`](Self::poll) or
-    /// [`poll_answered`](Self::poll_answered) reports when the call has ended, at the latest after
+    /// [`Output::Answer`](crate::cluster::Output::Answer) reports when the call has ended, at the latest after
     /// the timeout.
     ///
     /// The number of open calls is limited. A call counts until you [take its
@@ -61,28 +62,6 @@ impl Endpoint {
         self.protocol_call_with::<X>(now, name, &request, |it| Some(X::answer(it)?.0), timeout)
     }
 
-    /// Like `protocol_call`, but takes functions in place of the `Callable` trait. Shared with the
-    /// stress test; not part of the public API.
-    #[doc(hidden)]
-    pub fn protocol_call_with<X: Protocol<SocketPeer>>(
-        &mut self,
-        now: Duration,
-        name: &str,
-        request: &dyn Fn(CallId) -> X::Request,
-        call_of: fn(&X::Notice) -> Option<CallId>,
-        timeout: Duration,
-    ) -> Result<CallId, ProtocolError> {
-        let (services, cx) = &mut self.at(now);
-        services
-            .hosting
-            .enter(cx, name, |runner, cx| runner.call::<X>(cx, request, call_of, timeout))
-    }
-
-    /// A [call](Self::protocol_call) that has ended, and the name of its protocol.
-    pub fn poll_answered(&mut self) -> Option<(Subject, CallId)> {
-        self.services.hosting.poll_answered()
-    }
-
     /// Takes the result of a [call](Self::protocol_call). `None` while the call is open.
     pub fn take_answer<X: Callable<SocketPeer>>(
         &mut self,
@@ -93,42 +72,13 @@ impl Endpoint {
         Some(notice.map(|it| X::answer(&it).expect("it has ended this call").1))
     }
 
-    /// Like `take_answer`, but returns the whole notice that ended the call. Shared with the stress
-    /// test; not part of the public API.
-    #[doc(hidden)]
-    pub fn take_answer_notice<X: Protocol<SocketPeer>>(
-        &mut self,
-        name: &str,
-        call: CallId,
-    ) -> Option<Result<X::Notice, ProtocolError>> {
-        self.services.hosting.take_answer::<X>(name, call).transpose()
-    }
-
     /// Drops the result of a [call](Self::protocol_call), now or when it arrives. The call may
     /// still take effect.
     pub fn abandon_call(&mut self, name: &str, call: CallId) {
         self.services.hosting.abandon(name, call);
     }
 
-    /// Returns the next states of [durable
-    /// protocols](crate::cluster::EndpointBuilder::durable_protocol) to store. Replace each record
-    /// atomically, flush the records to disk, and call
-    /// [`protocol_commit_finished`](Self::protocol_commit_finished). The node keeps running
-    /// meanwhile, but yields no further commit.
-    ///
-    /// If you do not use [`poll`](Self::poll), call this method after each batch of input and
-    /// before polling other output. A durable protocol's output is held back until its state is
-    /// stored. If the state has not changed, there is nothing to store, and this method releases
-    /// the output at once.
-    pub fn poll_protocol_commit(&mut self) -> Option<ProtocolCommit> {
-        if !self.services.hosting.needs_commit() || self.is_closed() {
-            return None;
-        }
-        let (services, cx) = &mut self.parts();
-        services.hosting.poll_commit(cx)
-    }
-
-    /// Reports the result of the latest [commit](Self::poll_protocol_commit). An error may also be
+    /// Reports the result of the latest [commit](crate::cluster::Output::ProtocolCommit). An error may also be
     /// reported between commits.
     ///
     /// After an error, the durable protocols pause and the node is not ready. The node retries
@@ -153,50 +103,9 @@ impl Endpoint {
         self.services.hosting.poll_notice::<X>(name)
     }
 
-    /// The name of a hosted protocol for which [`poll_notice`](Self::poll_notice) has something new.
-    pub fn poll_notified(&mut self) -> Option<Subject> {
-        self.services.hosting.poll_notified()
-    }
-
     /// The members and the traffic of each hosted protocol.
     #[must_use]
     pub fn protocols(&self) -> Vec<ProtocolStatus> {
         self.services.hosting.status(&self.view)
-    }
-
-    /// Returns the records of all durable protocols, so that the caller can rewrite a lost storage
-    /// file. Not part of the public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn protocol_image(&self) -> ProtocolCommit {
-        self.services.hosting.storage.image()
-    }
-
-    /// The number of steps that a durable protocol has taken; not part of the public API.
-    #[doc(hidden)]
-    pub fn durable_steps(&self, name: &str) -> Result<u64, ProtocolError> {
-        Ok(self.services.hosting.runner(name)?.steps())
-    }
-
-    /// Whether the protocol's first `steps` steps are stored; not part of the public API.
-    #[doc(hidden)]
-    pub fn has_stored_steps(&self, name: &str, steps: u64) -> Result<bool, ProtocolError> {
-        self.services.hosting.runner(name)?.has_stored(steps)
-    }
-
-    /// Whether the hosted protocols are still waiting to start. Shared with the tokio adapter; not
-    /// part of the public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn are_protocols_starting(&self) -> bool {
-        self.services.hosting.is_starting()
-    }
-
-    /// Whether the hosted protocols have started, and none waits for its first commit; not part of
-    /// the public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn are_protocols_established(&self) -> bool {
-        !self.are_protocols_starting() && !self.services.hosting.awaits_first_commit()
     }
 }

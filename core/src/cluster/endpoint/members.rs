@@ -6,7 +6,7 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::net::{IpAddr, SocketAddr};
+use core::net::SocketAddr;
 use core::time::Duration;
 
 use rumormill_contract::SocketPeer;
@@ -16,15 +16,15 @@ use rumormill_protocols::protocols::key_rotation::{OperationId, Storage};
 use rumormill_protocols::protocols::lifecycle;
 
 use super::Endpoint;
+use super::adapter::Adapter;
 use crate::cluster::config::{millionths, ticks};
-use crate::cluster::services::Service;
 use crate::cluster::services::keys::{KeyJobs, with_keys};
 use crate::cluster::{
     Aggregate, Event, LeaveError, NextKey, RotateOptions, RotationError, Size, Unflushed,
 };
 use crate::cluster::{
-    Config, ConfigError, Encryption, ForgetError, ForwardSecrecy, Links, Member, MemberState,
-    NotReady, Request, Stale,
+    Config, ConfigError, Encryption, ForgetError, ForwardSecrecy, Member, MemberState, NotReady,
+    Request, Stale,
 };
 
 /// # Membership
@@ -49,51 +49,6 @@ impl Endpoint {
     #[must_use]
     pub fn member(&self, id: SocketPeer) -> Option<Member> {
         self.view.get(id).map(|_| self.view.describe(id))
-    }
-
-    /// The members that still count for confirmations although they are not on the member list:
-    ///
-    /// - members whose addresses other members have taken;
-    /// - members that this node [stored](crate::cluster::EndpointBuilder::storage) before its
-    ///   restart.
-    ///
-    /// An absent member counts until it returns or is [forgotten](Self::forget). If an [expected
-    /// size](crate::cluster::Config::expected_size) is set, confirmations use that size instead of
-    /// the stored members.
-    #[must_use]
-    pub fn absent_members(&self) -> Vec<Member> {
-        self.lifecycle_view().absent(&self.view.members())
-    }
-
-    /// The [complete seeds](crate::cluster::Scheduler::CompleteSeeds) that do not answer a node without a majority. Another side
-    /// of a partition may run there, so the node forgets no member. Empty while the node has a majority.
-    #[must_use]
-    pub fn silent_seeds(&self) -> Vec<SocketAddr> {
-        let pruning = self.services.turnover.pruning.as_ref();
-        pruning.map(|it| it.silent_seeds(self.lifecycle_view())).unwrap_or_default()
-    }
-
-    /// The live members that the [complete seeds](crate::cluster::Scheduler::CompleteSeeds) have omitted for more than
-    /// 45 s. The node forgets no member by such seeds.
-    #[must_use]
-    pub fn members_missing_from_seeds(&self) -> Vec<Member> {
-        let pruning = self.services.turnover.pruning.as_ref();
-        pruning.map(|it| it.omitted(&self.view)).unwrap_or_default()
-    }
-
-    /// Like [`absent_members`](Self::absent_members), but returns the unlisted members that have
-    /// left. They do not count for confirmations, but a key rotation waits for them.
-    #[must_use]
-    pub fn departed_members(&self) -> Vec<Member> {
-        let mut members = self.lifecycle_view().unlisted(&self.view.members());
-        members.retain(|it| it.state == MemberState::Left);
-        members
-    }
-
-    /// The neighbours, and their roles in the broadcast trees.
-    #[must_use]
-    pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
-        self.view.links()
     }
 
     /// The size of the cluster. `None` until an overlay has its first estimate.
@@ -234,18 +189,6 @@ impl Endpoint {
         self.request_lifecycle(lifecycle::Request::ExpectSeeds);
     }
 
-    /// Reports that the host has lost an IP address that the node needs. Pass `None` when the
-    /// address is back. The node keeps running, but is not [ready](Self::readiness) meanwhile.
-    pub fn set_lost_address(&mut self, address: Option<IpAddr>) {
-        self.lifecycle.connectivity.set_lost_address(&mut self.events, address);
-    }
-
-    /// Reports whether the node's own certificate is valid, if the driver uses TLS. With a revoked
-    /// or expired certificate, the node keeps running, but is not [ready](Self::readiness).
-    pub fn set_certificate_valid(&mut self, is_valid: bool) {
-        self.lifecycle.connectivity.has_invalid_certificate = !is_valid;
-    }
-
     /// Begins a handshake with this node's own advertised address. If another node responds there,
     /// this node is not [ready](Self::readiness).
     ///
@@ -278,21 +221,6 @@ impl Endpoint {
             true if self.view.is_alone() => Err(NotReady::Founding),
             true => Err(NotReady::CopyingMap),
             false => Ok(()),
-        }
-    }
-
-    /// As [`readiness`](Self::readiness), for callers that do not use the map. Not part of the public API.
-    #[doc(hidden)]
-    pub fn readiness_without_map(&self) -> Result<(), NotReady> {
-        self.lifecycle_view().reported_readiness()?;
-        match self.services.broadcast.history.is_known() {
-            true if self.services.hosting.storage.error().is_some() => Err(NotReady::StoreFailed),
-            true if self.services.hosting.lacks_required(&self.view) => {
-                Err(NotReady::ProtocolStopped)
-            }
-            true => Ok(()),
-            false if self.lifecycle_view().machine.seeds.is_founder() => Err(NotReady::Founding),
-            false => Err(NotReady::Joining),
         }
     }
 
@@ -349,19 +277,6 @@ impl Endpoint {
         self.leave(now, timeout);
     }
 
-    /// During [`leave`](Self::leave), returns the subscribers and replicas that
-    /// are still catching up. The node waits for them even past the timeout.
-    #[must_use]
-    pub fn catching_up(&self) -> Vec<Member> {
-        let topics = &self.services.topics;
-        let all = topics.is_draining(self.lifecycle_view()).then(|| topics.machine().catching_up());
-        let mut ids = self.services.map.catching_up(&self.view);
-        ids.extend(all.into_iter().flatten().map(|(id, _)| id));
-        ids.sort_unstable();
-        ids.dedup();
-        ids.into_iter().map(|id| self.view.describe(id)).collect()
-    }
-
     /// Stops the node at once, as a crash would. Its state can still be read.
     pub fn abort(&mut self) {
         self.request_lifecycle(lifecycle::Request::Close);
@@ -410,16 +325,6 @@ impl Endpoint {
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.transport.datagrams.is_encrypted()
-    }
-
-    /// The live members that lack [forward secrecy](Config::forward_secrecy). These are the members
-    /// whose encrypted session with this node is not forward secret. Members that this node has
-    /// recently refused for lacking it are included.
-    #[must_use]
-    pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
-        let mut members = self.view.members();
-        members.retain(|it| it.is_live() && self.transport.datagrams.lacks_forward_secrecy(it.id));
-        members
     }
 
     /// Switches to another stage of [encryption](Config::encryption). Has no effect on a node that

@@ -11,15 +11,14 @@ use rumormill_contract::SocketPeer;
 use super::Endpoint;
 use crate::cluster::confirm::check_list;
 use crate::cluster::gauges::CollectionId;
-use crate::cluster::queries::{Ask, CallError, Callee, Query, QueryId, Reply, RequestId};
+use crate::cluster::queries::{Ask, CallError, Callee, QueryId, RequestId};
 use crate::cluster::services::search;
-use crate::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
+use crate::cluster::topics::{Overflow, PublicationId, SubscriptionId};
 #[cfg(doc)]
 use crate::cluster::{Event, queries::Answer};
 use rumormill_contract::rumor::Id;
 use rumormill_protocols::protocols::reach::Progress;
 use rumormill_protocols::protocols::search::{Failure, Mode};
-use rumormill_protocols::protocols::topics::Deliveries;
 
 use crate::cluster::{
     Member, RecentMessage, Recipients, Request, Requirement, SearchId, SendError, ServiceError,
@@ -65,16 +64,6 @@ impl Endpoint {
         self.request(request);
         let (services, cx) = &mut self.parts();
         services.broadcast.finish_send(cx, &payload, requirement).inspect(|_| self.on_sent())
-    }
-
-    /// Whether another confirmed send can begin, whatever its requirement.
-    ///
-    /// If too many confirmations are in progress, [`send`](Self::send) is blocked, but
-    /// [`broadcast`](Self::broadcast) still works. Even then, `send` may accept a message if few of
-    /// those confirmations have the same requirement, because some capacity is held in reserve.
-    #[must_use]
-    pub fn has_confirmation_slot(&self) -> bool {
-        self.lifecycle_view().is_leaving() || self.services.broadcast.has_slot(&self.view, None)
     }
 
     /// Checks the member list as [`send`](Self::send) does, without sending.
@@ -200,43 +189,11 @@ impl Endpoint {
         self.services.topics.unaware_of(self.lifecycle_view(), id)
     }
 
-    /// Returns a subscription that has become readable: its queue was empty, and now has something
-    /// to read.
-    pub fn poll_readable(&mut self) -> Option<SubscriptionId> {
-        let (services, cx) = &mut self.parts();
-        services.topics.poll_readable(cx)
-    }
-
-    /// Returns the next message of a subscription, or a report of missed messages. If the
-    /// subscription [was behind](Self::is_behind), reading may resume its publishers, so poll for
-    /// datagrams to transmit afterwards.
-    pub fn poll_subscription(&mut self, now: Duration, id: SubscriptionId) -> Option<Delivery> {
-        let (services, cx) = &mut self.at(now);
-        Deliveries::pop(&mut services.topics.read(cx, id, false))
-    }
-
-    /// As `poll_subscription`, but takes the whole rest of the next batch. Unstable: it is for the
-    /// tokio adapter.
-    #[doc(hidden)]
-    pub fn poll_batch(&mut self, now: Duration, id: SubscriptionId) -> Option<Deliveries<Member>> {
-        let (services, cx) = &mut self.at(now);
-        services.topics.read(cx, id, true)
-    }
-
     /// Reports that the application is still working on what a subscription has yielded. Like reading,
     /// this makes its publishers wait for another stall timeout.
     pub fn report_subscription_progress(&mut self, id: SubscriptionId) {
         let (services, cx) = &mut self.parts();
         services.topics.report_progress(cx, id);
-    }
-
-    /// Sets whether a reader is connected to a subscription. Without a reader, the subscription
-    /// still queues messages, but does not count when they are confirmed. Used by the `rumormill`
-    /// agent.
-    #[doc(hidden)]
-    pub fn set_subscription_attended(&mut self, id: SubscriptionId, is_attended: bool) {
-        let (services, cx) = &mut self.parts();
-        services.topics.set_attended(cx, id, is_attended);
     }
 
     /// Whether a subscription is so far behind that its publishers have to wait.
@@ -285,27 +242,6 @@ impl Endpoint {
         services.topics.publish(cx, topic, payload.into(), overflow)
     }
 
-    /// The fast path of `publish_with`: appends to an open batch, which needs neither the time nor
-    /// a new timeout. `None` if no batch accepts the message. Unstable: it is for the tokio
-    /// adapter.
-    #[doc(hidden)]
-    pub fn append_to_batch(
-        &mut self,
-        topic: &str,
-        payload: &[u8],
-        overflow: Overflow,
-    ) -> Option<u32> {
-        let (services, cx) = &mut self.parts();
-        services.topics.append(cx, topic, payload, overflow)
-    }
-
-    /// Whether a publisher still has to wait for a subscriber of this topic. Unstable: it is for the tokio adapter.
-    #[doc(hidden)]
-    pub fn is_blocked(&mut self, topic: &str) -> bool {
-        let (services, cx) = &mut self.parts();
-        services.topics.is_blocked(cx, topic)
-    }
-
     /// As [`publish`](Self::publish), and asks the subscribers to acknowledge. One
     /// [`Event::PublicationOutcome`] follows.
     ///
@@ -349,7 +285,7 @@ impl Endpoint {
 /// # Queries
 impl Endpoint {
     /// Asks the recipients to run their handler with this [name](rumormill_contract::subject). The query yields
-    /// exactly one [reply](Self::poll_reply) per recipient, at the latest after the timeout. A
+    /// exactly one [reply](crate::cluster::Output::Reply) per recipient, at the latest after the timeout. A
     /// member that has failed is reported as silent immediately.
     ///
     /// # Errors
@@ -388,18 +324,6 @@ impl Endpoint {
         Ok(services.queries.open(cx, ask)?)
     }
 
-    /// A query of this node that had no unread reply, and has one now.
-    pub fn poll_replied(&mut self) -> Option<QueryId> {
-        self.services.queries.readable.pop_first()
-    }
-
-    /// The next reply to a query. Long replies are fetched only as fast as they are read, so the
-    /// node may have something to transmit afterwards.
-    pub fn poll_reply(&mut self, now: Duration, id: QueryId) -> Option<Reply> {
-        let (services, cx) = &mut self.at(now);
-        services.queries.poll_reply(cx, id)
-    }
-
     /// Whether a query has a reply left to yield, now or later.
     #[must_use]
     pub fn is_query_open(&self, id: QueryId) -> bool {
@@ -412,7 +336,7 @@ impl Endpoint {
         services.queries.close_query(cx, id);
     }
 
-    /// Registers a handler, so that [`poll_query`](Self::poll_query) yields the queries of this
+    /// Registers a handler, so that [`poll`](Self::poll) yields the queries of this
     /// name. Queries for unregistered names are answered with [`Answer::NoHandler`].
     ///
     /// # Errors
@@ -426,11 +350,6 @@ impl Endpoint {
     pub fn remove_handler(&mut self, name: &str) {
         let (services, cx) = &mut self.parts();
         services.queries.remove_handler(cx, name);
-    }
-
-    /// The next query for a handler of this node. Each is yielded at most once.
-    pub fn poll_query(&mut self) -> Option<Query> {
-        self.services.queries.received.pop_front()
     }
 
     /// Answers a query with a reply of up to 1 MiB, or with an error text. The error text is

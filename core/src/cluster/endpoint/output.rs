@@ -10,6 +10,7 @@ use rumormill_contract::CallId;
 use rumormill_contract::subject::Subject;
 
 use super::Endpoint;
+use super::queues::Queues;
 use crate::cluster::Event;
 use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::map::{Change, Commit, WatchId};
@@ -35,16 +36,18 @@ pub enum Output {
     Delivery(SubscriptionId, Delivery),
     /// A change that a [watch](Endpoint::map_watch) has seen.
     Change(WatchId, Change),
-    /// Changes for the [storage](crate::cluster::EndpointBuilder::storage). Store them, and call
-    /// [`Endpoint::commit_finished`].
+    /// Changes for the [storage](crate::cluster::EndpointBuilder::storage). Write them in one transaction, flush it to
+    /// the disk, and call [`Endpoint::commit_finished`]. Until then there is no further commit. Poll once more after the
+    /// node has left.
     Commit(Commit),
     /// The [hosted protocol](crate::cluster::hosting) of this name has new notices. Only the application
     /// knows their type: call [`Endpoint::poll_notice`] until it has none.
     Notices(Subject),
     /// A [call](Endpoint::protocol_call) to the protocol of this name has ended. Call [`Endpoint::take_answer`].
     Answer(Subject, CallId),
-    /// [States of durable protocols](Endpoint::poll_protocol_commit). Store them, and call
-    /// [`Endpoint::protocol_commit_finished`].
+    /// States of [durable protocols](crate::cluster::EndpointBuilder::durable_protocol). Replace each record atomically,
+    /// flush the records to disk, and call [`Endpoint::protocol_commit_finished`]. The node keeps running meanwhile, but
+    /// yields no further commit.
     ProtocolCommit(ProtocolCommit),
     /// Work on a [shard](Endpoint::serve_shards) of this node. Call [`Endpoint::finish_job`], now or later.
     Job(Job),

@@ -14,9 +14,7 @@ use rumormill_contract::CallId;
 
 use super::Endpoint;
 use crate::cluster::Request;
-use crate::cluster::placement::{
-    Job, JobId, Options, PlacementError, PlacementStatus, Problem, Table,
-};
+use crate::cluster::placement::{JobId, Options, PlacementError, PlacementStatus, Problem, Table};
 use crate::cluster::queries::CallError;
 
 /// # Placement
@@ -51,7 +49,7 @@ impl Endpoint {
         self.services.placements.problem(&self.view, name)
     }
 
-    /// Makes this node a participant of a placement. From now on, it gets [jobs](Self::poll_job).
+    /// Makes this node a participant of a placement. From now on, it gets [jobs](crate::cluster::Output::Job).
     ///
     /// # Errors
     /// If the options are invalid or differ from those of the other participants, or the node cannot take part.
@@ -95,11 +93,6 @@ impl Endpoint {
         self.services.placements.drained(name)
     }
 
-    /// The next job for a shard of this node. [Finish](Self::finish_job) it, now or later.
-    pub fn poll_job(&mut self) -> Option<Job> {
-        self.services.placements.jobs.pop_front()
-    }
-
     /// Finishes a job. For a `Call`, pass the reply. For a `Stop`, pass the shard's state. For
     /// other tasks, the `Ok` value is ignored.
     ///
@@ -115,7 +108,7 @@ impl Endpoint {
 
     /// Calls the holder of a key's shard. If the shard moves meanwhile, the call is redirected to
     /// the new holder. The call runs at most once. Key and payload together must be shorter than 1
-    /// MiB. [`poll_called`](Self::poll_called) yields the result.
+    /// MiB. [`Output::Called`](crate::cluster::Output::Called) has the result.
     ///
     /// # Errors
     /// If nothing was sent. After a [transient](CallError::is_transient) error, try again when the
@@ -134,24 +127,11 @@ impl Endpoint {
         Ok(id)
     }
 
-    /// The result of a [call to a shard](Self::call_shard).
-    pub fn poll_called(&mut self) -> Option<(CallId, Result<Bytes, CallError>)> {
-        self.services.placements.calling.finished.pop_front()
-    }
-
     /// Stops waiting for the result of a call to a shard. The call may still run.
     pub fn abandon_shard_call(&mut self, now: Duration, id: CallId) {
         let (services, cx) = &mut self.at(now);
         services.placements.calling.abandon(cx, &mut services.queries, id);
         self.continue_placements();
-    }
-
-    /// A counter that grows whenever the owners in any placement may have changed. Shared with the
-    /// tokio adapter; not part of the public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn placement_revision(&self) -> u64 {
-        self.services.placements.revision
     }
 
     pub(super) fn drain_placements(&mut self) {

@@ -57,7 +57,7 @@ pub fn redeem(node: &mut Endpoint, ticket: Ticket) -> Option<QueryId> {
 }
 
 /// Whether a confirmed send with this requirement can begin. Unlike
-/// [`Endpoint::has_confirmation_slot`], this includes the capacity that is reserved for
+/// `has_confirmation_slot`, this includes the capacity that is reserved for
 /// requirements with few confirmations in progress.
 pub fn has_confirmation_slot(node: &Endpoint, requirement: &Requirement) -> bool {
     node.lifecycle_view().is_leaving()

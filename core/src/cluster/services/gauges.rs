@@ -7,7 +7,7 @@
 //! ```
 //! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
-//! use rumormill::cluster::{Config, Endpoint, Event, Recipients};
+//! use rumormill::cluster::{Config, Endpoint, Event, Output, Recipients};
 //! use rumormill::{Epoch, SocketPeer};
 //!
 //! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
@@ -17,7 +17,7 @@
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
 //! node.set_gauge("queue_depth", 17.0)?;
 //! node.collect_stats(now, "queue_depth", &Recipients::all(), None, Duration::from_secs(5))?;
-//! let Some(Event::Stats { stats, .. }) = node.poll_event() else { panic!("it is the only member") };
+//! let Some(Output::Event(Event::Stats { stats, .. })) = node.poll(now) else { panic!("it is the only member") };
 //! assert_eq!((stats.total.count, stats.total.sum), (1, 17.0));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

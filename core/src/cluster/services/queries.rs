@@ -8,7 +8,7 @@
 //! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::queries::Answer;
-//! use rumormill::cluster::{Config, Endpoint, Recipients};
+//! use rumormill::cluster::{Config, Endpoint, Output, Recipients};
 //! use rumormill::{Epoch, SocketPeer};
 //!
 //! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
@@ -19,9 +19,9 @@
 //! node.add_handler("version")?;
 //! let asked = node.query(now, "version", "", &Recipients::all(), Duration::from_secs(5))?;
 //!
-//! let query = node.poll_query().expect("the node has asked itself");
+//! let Some(Output::Query(query)) = node.poll(now) else { panic!("the node asks itself") };
 //! node.answer(now, query.id, Ok("1.4.2".into()));
-//! let reply = node.poll_reply(now, asked).expect("it has answered");
+//! let Some(Output::Reply(_, reply)) = node.poll(now) else { panic!("it has answered") };
 //! assert_eq!(reply.answer, Answer::Value("1.4.2".into()));
 //! assert!(!node.is_query_open(asked));
 //! # Ok::<(), Box<dyn std::error::Error>>(())

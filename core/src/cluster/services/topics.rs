@@ -7,7 +7,7 @@
 //! # mod rumormill { pub use {rumormill_contract::*, rumormill_core::cluster}; }
 //! use std::time::Duration;
 //! use rumormill::cluster::topics::Delivery;
-//! use rumormill::cluster::{Config, Endpoint};
+//! use rumormill::cluster::{Config, Endpoint, Output};
 //! use rumormill::{Epoch, SocketPeer};
 //!
 //! let id = SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1));
@@ -19,9 +19,8 @@
 //! assert!(node.is_established(orders));
 //!
 //! assert_eq!(node.publish(now, "orders.eu", "two pizzas")?, 1);
-//! assert_eq!(node.poll_readable(), Some(orders));
-//! let delivery = node.poll_subscription(now, orders);
-//! assert!(matches!(delivery, Some(Delivery::Message { topic, .. }) if topic == "orders.eu"));
+//! let Some(Output::Delivery(_, delivery)) = node.poll(now) else { panic!("it has a subscriber") };
+//! assert!(matches!(delivery, Delivery::Message { topic, .. } if topic == "orders.eu"));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

@@ -1,5 +1,7 @@
 //! A sender names the member that holds it back.
 
+use rumormill_core::cluster::endpoint::queues::Queues;
+
 use super::*;
 
 /// Three nodes with small queues, which a few messages fill.

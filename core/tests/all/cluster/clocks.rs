@@ -2,6 +2,8 @@
 
 use rumormill_contract::reach::Outcome;
 use rumormill_core::cluster::Requirement;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Snapshot, Write};
 
 use super::*;

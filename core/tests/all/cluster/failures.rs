@@ -2,6 +2,7 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{Config, Endpoint, Event, MemberState};
 

@@ -3,6 +3,7 @@
 use std::iter;
 
 use rumormill_contract::Bias;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::{Outcome, Requirement};
 
 use super::*;

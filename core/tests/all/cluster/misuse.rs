@@ -6,6 +6,7 @@ mod epochs;
 use std::iter;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::Change;
 use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{Config, Endpoint, Stale, Warning};

@@ -1,6 +1,7 @@
 //! Path MTU discovery, on a link that silently drops datagrams above its MTU.
 
 use rumormill_contract::wire::{Header, Label, VERSION, decode_frame, encode_frame};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_protocols::protocols::path::Packet;
 

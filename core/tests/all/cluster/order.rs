@@ -4,6 +4,7 @@ use std::iter;
 
 use proptest::collection::vec;
 use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Requirement, ServiceError};
 

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::iter;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::{Config, Endpoint, Output, Recipients};
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Snapshot, Write, WriteError};
 use rumormill_core::cluster::{Config, Endpoint, Recipients, ServiceError};
 

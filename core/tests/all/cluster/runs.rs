@@ -2,6 +2,8 @@
 
 use std::iter;
 
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::Delivery;
 use rumormill_protocols::keys::{Key, KeyRing};
 

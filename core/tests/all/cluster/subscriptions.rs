@@ -1,5 +1,6 @@
 //! The memory of subscriptions that are not read, as the allocator sees it.
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 
 use super::*;

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_contract::{Bias, Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::{Datagram, Network};
 use rumormill_core::cluster::{
     Config, Endpoint, Event, MemberState, NotReady, Outcome, Recipients, Requirement, ServiceError,

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::{Datagram, Network};
 use rumormill_core::cluster::{Config, Endpoint, Event, MemberState, NotReady, Scheduler, Warning};
 use rumormill_protocols::keys::{Key, KeyRing};

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use proptest::prelude::*;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{FORMAT, LoadError, Snapshot, Write};
 use rumormill_core::cluster::{Endpoint, StartError};
 

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::{Endpoint, Event, Outcome, Requirement};
 
 const STEP: Duration = Duration::from_millis(10);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Change, Item, WatchId};
 
 use crate::cluster::shared::Shared;

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::topics::Overflow;
 use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
 use tokio::task::coop;

@@ -8,6 +8,8 @@ use std::fmt;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::Commit;
 
 use super::disk::Failure;

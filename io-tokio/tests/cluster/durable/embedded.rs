@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_contract::{CallId, Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::hosting::{ProtocolCommit, ProtocolError, RecoveryError};
 use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder, NotReady, Output, StartError};

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rumormill_contract::CallId;
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::endpoint::queues::Queues;
 
 use super::target::Target;
 use crate::check::calls::HistoryOracle;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::hosting::ProtocolCommit;
 use rumormill_engine::simulate::{Source, below, seeded};
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use rumormill_core::cluster::EndpointBuilder;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_engine::property::PropertyKind;
 use rumormill_engine::world::state_lines;
 

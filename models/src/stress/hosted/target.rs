@@ -7,6 +7,8 @@ use std::time::Duration;
 use rumormill_contract::wire::Wire;
 use rumormill_contract::{CallId, Protocol, SocketPeer};
 use rumormill_core::cluster::builder::host_observed;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::hosting::ProtocolError;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
 use rumormill_engine::property::PropertyKind;

@@ -1,6 +1,8 @@
 //! The stress test's checks that all replicas of the map become equal after the last fault. They
 //! also bound the traffic that anti-entropy needs to repair a difference.
 
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+
 use super::history::{PLAIN, ephemeral_key, identify};
 use super::map::MapOracle;
 use crate::stress::coverage::Counter;

@@ -2,6 +2,7 @@
 //! If it fails, no healthy member may have been within reach.
 
 use rumormill_core::cluster::MemberState;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 
 use super::history::Version;
 use super::map::MapOracle;

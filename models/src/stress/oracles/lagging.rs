@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rumormill_contract::SocketPeer;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::endpoint::mechanisms;
 
 use self::links::{Links, are_connected};

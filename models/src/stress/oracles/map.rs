@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use rumormill_contract::SocketPeer;
 use rumormill_core::cluster::Outcome;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::map::{Change, Item, WriteId};
 use rumormill_protocols::protocols::map::Dot;
 

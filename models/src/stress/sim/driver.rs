@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_contract::CallId;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Change, Commit, WatchId};
 use rumormill_core::cluster::placement::Job;
 use rumormill_core::cluster::queries::{CallError, Query, QueryId, Reply};

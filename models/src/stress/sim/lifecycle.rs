@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rumormill_contract::rand::RngExt;
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::endpoint::mechanisms;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
 use rumormill_engine::simulate::below;

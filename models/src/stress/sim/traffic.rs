@@ -3,6 +3,8 @@
 
 use std::net::SocketAddr;
 
+use rumormill_core::cluster::endpoint::adapter::Adapter;
+
 use super::cluster::{Cluster, Due};
 use super::process::{Pid, State};
 use super::socket::Batch;

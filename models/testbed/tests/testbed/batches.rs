@@ -3,6 +3,7 @@
 use std::iter;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::topics::{Delivery, SubscriptionId};
 use rumormill_core::cluster::{Config, Requirement, ServiceError};
 use rumormill_testbed::Testbed;

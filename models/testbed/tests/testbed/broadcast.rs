@@ -60,7 +60,7 @@ fn a_member_that_stops_reading_or_crashes_harms_no_other() {
         let mut testbed = local(12, seed);
         send(&mut testbed, 0..1, 1, 10, ms(100));
         // Choose direct children of the origin, since other members depend on them.
-        let links = testbed.endpoint(0).links();
+        let links = testbed.endpoint(0).diagnostics().links();
         let mut children = (1..12).filter(|it| links[&testbed.endpoint(*it).id()].child);
         let [unread, crashed] = [(); 2].map(|()| children.next().expect("it has several"));
         testbed.read_slowly(unread, ms(1_000_000));

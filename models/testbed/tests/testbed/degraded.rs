@@ -65,7 +65,7 @@ fn a_broadcast_waits_for_a_degraded_member_but_the_others_miss_nothing() {
         send(&mut testbed, 1..12, 1, 10, ms(1000));
         let degraded = testbed.endpoint(0).id();
         let is_parent = |node: &usize| {
-            testbed.endpoint(*node).links().get(&degraded).is_some_and(|it| it.child)
+            testbed.endpoint(*node).diagnostics().links().get(&degraded).is_some_and(|it| it.child)
         };
         let origin = (1..12).find(is_parent).expect("it has a parent");
         match fault {

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::network::{Bottleneck, Impairment};
 use rumormill_core::cluster::topics::{Delivery, Overflow, SubscriptionId};
 use rumormill_core::cluster::{Config, Endpoint};

@@ -134,7 +134,7 @@ fn the_last_complete_replica_stays_until_another_has_caught_up() {
         testbed.run_for(pause);
         drain(&mut testbed, 2);
         testbed.run_for(10 * SECOND);
-        assert_eq!(testbed.endpoint(2).catching_up().len(), 1);
+        assert_eq!(testbed.endpoint(2).diagnostics().catching_up().len(), 1);
         assert!(testbed.run_until(200 * SECOND, |it| !it.is_running(1) && !it.is_running(2)));
         assert_eq!(keys(&testbed, SLOW), KEYS);
         assert_eq!(testbed.endpoint(2).unflushed(), None);

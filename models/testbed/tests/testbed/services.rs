@@ -4,6 +4,7 @@ use std::iter;
 use std::time::Duration;
 
 use rumormill_contract::bytes::Bytes;
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::queries::Answer;
 use rumormill_core::cluster::topics::Delivery;
 use rumormill_core::cluster::{Config, Endpoint, Recipients};

@@ -18,7 +18,7 @@ const fn ms(count: u64) -> Duration {
 
 /// The children of a node, if only one node broadcasts.
 fn children(testbed: &Testbed, node: usize) -> Vec<usize> {
-    let links = testbed.endpoint(node).links();
+    let links = testbed.endpoint(node).diagnostics().links();
     let is_child = |it: &usize| links.get(&testbed.endpoint(*it).id()).is_some_and(|it| it.child);
     (0..SIZE).filter(is_child).collect()
 }

@@ -39,7 +39,7 @@ impl Service {
                 .map_err(|error| stopped(refusal(&self.cluster, error, wait, 0), made, writes))?;
             share_thread(made).await;
         }
-        Ok(Written { writes, neighbors: self.cluster.links().len(), mark, proof })
+        Ok(Written { writes, neighbors: self.cluster.diagnostics().links().len(), mark, proof })
     }
 
     async fn keys(&self, prefix: &str) -> Vec<String> {

@@ -209,13 +209,14 @@ impl EventLog {
     /// Whether some members have failed, and no other is live.
     fn is_sole_survivor(&self) -> bool {
         let has_failed = |member: &Member| member.state() == MemberState::Failed;
-        self.cluster.links().is_empty() && self.cluster.members().iter().any(has_failed)
+        self.cluster.diagnostics().links().is_empty()
+            && self.cluster.members().iter().any(has_failed)
     }
 
     /// Polls and logs the conditions for which the node emits no event.
     fn report_conditions(&mut self) {
         let Self { cluster, logged, .. } = self;
-        let neighbors = cluster.links().len();
+        let neighbors = cluster.diagnostics().links().len();
         if self.config.overlay.is_some() && logged.joined != (neighbors > 0) {
             logged.joined = neighbors > 0;
             let neighbors = counted(neighbors, "neighbour", "neighbours");
@@ -233,7 +234,7 @@ impl EventLog {
             log_info(format_args!("waiting for a peer; {lines}"));
         }
 
-        let mut own = cluster.resolved_seeds();
+        let mut own = cluster.diagnostics().resolved_seeds();
         own.retain(|_, addresses| *addresses == [cluster.address()]);
         for name in own.keys().filter(|name| !logged.own_seeds.contains(name)) {
             log_info(format_args!("{name} in --join is this node itself, and is ignored"));
@@ -259,7 +260,7 @@ fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
     // Peer addresses have no IPv6 scope id.
     let is_own = |address| SocketPeer::contact(address).address() == advertised;
     let own = seeds.iter().filter(|seed| matches!(seed, Seed::Address(it) if is_own(*it))).count();
-    let joining = match (seeds.len() - own, cluster.absent_members().len()) {
+    let joining = match (seeds.len() - own, cluster.diagnostics().absent_members().len()) {
         (0, 0) => "waiting for another node to --join this address".into(),
         (0, known) => {
             format!("rejoining {}", counted(known, "remembered member", "remembered members"))

@@ -32,13 +32,13 @@ pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<()
         flushed = &mut leaving => return flushed,
         _ = timeout(FLUSH_TIMEOUT + INTERVAL, ignoring) => {}
     }
-    if let awaited @ [_, ..] = &cluster.catching_up()[..] {
+    if let awaited @ [_, ..] = &cluster.diagnostics().catching_up()[..] {
         log_info(format_args!(
             "waiting for subscribers or replicas to catch up: {}; another Ctrl-C or SIGTERM leaves without them",
             listed(awaited)
         ));
     }
-    while !cluster.catching_up().is_empty() {
+    while !cluster.diagnostics().catching_up().is_empty() {
         postpone_forced_exit();
         tokio::select! {
             flushed = &mut leaving => return flushed,

@@ -20,7 +20,7 @@ pub(super) fn print(
     flushed: &Result<(), LeaveError>,
 ) {
     let metrics = cluster.metrics();
-    let asked = cluster.catalogue_metrics();
+    let asked = cluster.diagnostics().catalogue_metrics();
     printer.finish(json!({
         "asked": asked,
         "searches": searches,

@@ -76,7 +76,8 @@ fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
     }
     let config = cluster.config();
     let how = if config.overlay.is_some() { " with --overlay" } else { "" };
-    let name = cluster.resolved_seeds().into_iter().find(|(_, found)| found.contains(&seed));
+    let name =
+        cluster.diagnostics().resolved_seeds().into_iter().find(|(_, found)| found.contains(&seed));
     let name = name.map(|(name, _)| format!("{name}, which is ")).unwrap_or_default();
     format!(
         "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that firewalls let \

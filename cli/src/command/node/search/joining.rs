@@ -20,14 +20,14 @@ pub(super) async fn wait_for_neighbors(
 ) -> usize {
     let config = cluster.config();
     let period = config.probe_interval();
-    let mut known = cluster.links().len();
+    let mut known = cluster.diagnostics().links().len();
     let mut since = Instant::now();
     while config.overlay.is_some()
         && known < wanted
         && Instant::now() < deadline.min(since + period * STILL)
     {
         sleep(period / COUNTS).await;
-        let neighbors = cluster.links().len();
+        let neighbors = cluster.diagnostics().links().len();
         if neighbors != known {
             known = neighbors;
             since = Instant::now();

@@ -55,7 +55,7 @@ impl Members {
     }
 
     pub(super) fn health(&self, arguments: &Arguments) -> Health {
-        let view = |node: &Cluster| (node.id(), node.links().into_keys().collect());
+        let view = |node: &Cluster| (node.id(), node.diagnostics().links().into_keys().collect());
         let views: Vec<_> = self.live.iter().map(view).collect();
         // Loss shrinks only partial views. With a full member list, a falsely suspected member
         // refutes the suspicion and stays listed.

@@ -16,7 +16,7 @@ use crate::cluster::event::ANSWER_TIMEOUT;
 /// The time after which a failed commit is tried again.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// States that must reach the disk; see [`Endpoint::poll_protocol_commit`](crate::cluster::Endpoint::poll_protocol_commit).
+/// States that must reach the disk; see [`Output::ProtocolCommit`](crate::cluster::Output::ProtocolCommit).
 #[non_exhaustive]
 pub struct ProtocolCommit {
     /// The name of each protocol to store, with its *record* (its encoded state). The record

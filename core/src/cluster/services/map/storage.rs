@@ -33,7 +33,7 @@ const BACKLOG: usize = 1 << 15;
 /// The time after which a failed commit is tried again.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Changes that must reach the disk together or not at all; see [`Endpoint::poll_commit`](crate::cluster::Endpoint::poll_commit).
+/// Changes that must reach the disk together or not at all; see [`Output::Commit`](crate::cluster::Output::Commit).
 pub struct Commit {
     replaces_all: bool,
     records: Vec<Record>,

@@ -30,7 +30,7 @@ pub struct Reachability {
     pub started: Duration,
     /// Why the node does not reach its whole cluster, as far as it knows without probing.
     pub incomplete: Option<Incomplete>,
-    /// The [absent members](crate::cluster::Endpoint::absent_members). They are not on the member
+    /// The [absent members](crate::cluster::EndpointDiagnostics::absent_members). They are not on the member
     /// list, so the test does not ask them.
     pub absent: Vec<Member>,
     /// The seeds that have not answered, and are no known members. They are no fault by themselves.

@@ -13,6 +13,7 @@ use std::{iter, mem};
 
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::endpoint::mechanisms;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::placement::Options;

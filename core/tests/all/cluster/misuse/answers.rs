@@ -3,6 +3,7 @@
 use std::iter;
 use std::time::Duration;
 
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Snapshot, Write};
 use rumormill_core::cluster::placement::Options;
 use rumormill_core::cluster::{

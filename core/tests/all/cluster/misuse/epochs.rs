@@ -3,6 +3,7 @@
 use std::iter;
 
 use rumormill_contract::{Epoch, SocketPeer};
+use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::Write;
 use rumormill_core::cluster::network::Network;
 use rumormill_core::cluster::placement::Options;

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::endpoint::securing;
 use rumormill_core::cluster::map::{Refusal, WatchId, Write, WriteError, WriteId};
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rumormill_contract::SocketPeer;
 use rumormill_contract::rumor::Id;
+use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_protocols::protocols::search::MAX_RESULTS;
 
 use super::{NOISE, TIMEOUT};

@@ -116,10 +116,6 @@ impl Owners {
         })
     }
 
-    pub(crate) fn ids(&self) -> Vec<SocketPeer> {
-        self.all.keys().copied().collect()
-    }
-
     /// Forgets the owners without entries. Returns the keys whose owners have been absent for the
     /// retention time.
     pub(crate) fn review(&mut self, view: &NodeView) -> Vec<String> {

@@ -158,12 +158,6 @@ impl Watches {
         self.readable.remove(&id);
     }
 
-    pub(crate) fn has_changes(&self, id: WatchId) -> bool {
-        self.all.get(&id).is_some_and(|it| {
-            it.cursor.is_some() || !it.turns.is_empty() || it.due_mark(self.stale).is_some()
-        })
-    }
-
     pub(crate) fn poll(&mut self, id: WatchId, reader: Reader<'_>) -> Option<Change> {
         let watch = self.all.get_mut(&id)?;
         if let (Some(verdict), Some(marks)) = (watch.due_mark(self.stale), &mut watch.marks) {
