@@ -2,9 +2,6 @@
 //!
 //! In an *exchange*, two nodes send each other their states, and both adopt the mean. The
 //! computation restarts regularly; each run is an *epoch*.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -4,9 +4,6 @@
 //! both adopt the mean. The computation restarts regularly. Each run is an *epoch*, and its periods
 //! are numbered as *rounds*. A *count* estimates the cluster size `n`: one node, the leader, starts
 //! with 1 and all others with 0, so that each node's share converges to `1 / n`.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 use core::num::NonZeroU32;

@@ -53,8 +53,8 @@ pub enum Message<P: Peer> {
     /// The reply to a query.
     Answer(Answer),
     /// New entries that travel down a relay tree. Sent only to members known to support relaying.
-    #[doc(hidden)]
     Routed {
+        /// The entries.
         entries: Vec<Entry>,
         /// The members to which the receiver must relay the entries.
         route: Route<P>,
@@ -62,7 +62,6 @@ pub enum Message<P: Peer> {
         is_relayed: bool,
     },
     /// Asks for a digest in any case.
-    #[doc(hidden)]
     Compare,
 }
 

@@ -47,7 +47,6 @@ pub struct Settings {
     /// and fetches them by anti-entropy instead.
     pub intervals: u32,
     /// The fanout of the relay tree for bulk writes.
-    #[doc(hidden)]
     #[serde(default = "children")]
     pub children: u8,
 }
@@ -112,7 +111,6 @@ pub enum Timer {
     /// Purges the tombstones that the replica held when this timer was armed.
     Purge,
     /// No bulk writes have arrived through the relay tree for a quarter of a period.
-    #[doc(hidden)]
     Quiet,
 }
 
@@ -135,33 +133,25 @@ pub enum Request<P: Peer> {
     /// Sets the members of the relay tree. When this node writes a lot (*bulk writes*), these
     /// members forward its writes to each other. The remaining members receive them in the ordinary
     /// way.
-    #[doc(hidden)]
     Route(Route<P>),
     /// Deletes a key's value if this node wrote it since it last started. Unlike a delete, this
     /// never overrides a newer write by another node.
     Retract(String),
     /// Says whether the replica may lack writes, and why.
-    #[doc(hidden)]
     Mark(Option<Mark>),
     /// Data is still arriving from the peer of the pass, so the pass should not time out.
-    #[doc(hidden)]
     Progress,
     /// Lets the pass in progress keep this many queries in flight.
-    #[doc(hidden)]
     Window(u8),
     /// Gives up any pass in progress, and begins a pass with this peer.
-    #[doc(hidden)]
     Switch(P),
     /// Like `Compare`, but the peer answers even if it is busy, and this replica then pulls even if it
     /// has seen more writes.
-    #[doc(hidden)]
     Insist(P),
     /// Drops the pass in progress without a notice.
-    #[doc(hidden)]
     Abandon,
     /// Like `Write`, but mails the entry only to these members. The driver gets the entry in
     /// [`Notice::Withheld`], and passes it to the other members.
-    #[doc(hidden)]
     WriteFor(Write, Vec<P>),
     /// As [`Switch`](Self::Switch), to a peer whose digest has just said that its replica is complete.
     SwitchToComplete(P),
@@ -188,7 +178,6 @@ pub enum Notice<P: Peer> {
     /// A write was not made.
     Refused(Refusal),
     /// The entry of a [`Request::WriteFor`].
-    #[doc(hidden)]
     Withheld(Entry),
 }
 

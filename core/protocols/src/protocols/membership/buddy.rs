@@ -15,9 +15,6 @@
 //!
 //! If a node's member list is at capacity, it sends such records only to live members. Otherwise
 //! two nodes without room for each other would keep asking each other for introductions for ever.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use rumormill_contract::{Context, Peer};
 

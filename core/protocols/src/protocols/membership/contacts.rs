@@ -10,9 +10,6 @@
 //!
 //! Retries never stop. So after a partition, nodes that share a seed find each other again through
 //! that seed. A node that already has a complete member list tries at most one seed per period.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -26,9 +26,6 @@
 //!   copying node tells that member, so that the member can refute the report. Normally the node
 //!   also suspects the member. It does not while two clusters merge: each side of a healed
 //!   partition has declared the other failed, so such reports mean little.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use rumormill_contract::Peer;
 use serde::{Deserialize, Serialize};

@@ -20,9 +20,6 @@
 //!
 //! A client never announces itself, so it is on no member list, and no node waits for it. Its copy
 //! is a snapshot, which does not follow later changes.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

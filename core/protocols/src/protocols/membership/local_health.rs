@@ -25,9 +25,6 @@
 //! Lifeguard also raises the score for every failed probe. This implementation leaves the score
 //! unchanged if a relay has sent a NACK, because the NACK shows that this node receives messages in
 //! time. Otherwise one member's crash would slow down the others, especially in small clusters.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use rumormill_contract::Ticks;
 use serde::{Deserialize, Serialize};

@@ -3,9 +3,6 @@
 //! The list changes by merging *records* (membership updates). A member is *live* if it is alive or
 //! suspected. Its *profile* is its name and tags. An *epoch* distinguishes successive processes at
 //! one address.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -180,6 +177,8 @@ impl<P: Peer> Members<P> {
         self.digest.max(1)
     }
 
+    /// The counter of the changes so far.
+    #[must_use]
     pub fn revision(&self) -> Revision {
         self.revision
     }

@@ -3,9 +3,6 @@
 //! A node (the *prober*) checks a member by pinging it. If no ack arrives, it asks other members
 //! (*relays*) to ping that member on its behalf, which is an *indirect probe*. A *record* is an
 //! update about one member.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

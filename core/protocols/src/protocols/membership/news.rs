@@ -19,9 +19,6 @@
 //! Duplicates become frequent once most nodes have an update, so `Repeated` ends dissemination
 //! early. The few nodes that miss the update get it by anti-entropy
 //! ([`exchange`](super::exchange)).
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

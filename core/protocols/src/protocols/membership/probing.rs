@@ -29,9 +29,6 @@
 //! - **Relays are stateless.** A relayed ping and its ack both name the node that started the
 //!   probe, so the relay knows where to forward the ack. A relay also needs no timer, because it
 //!   sends its NACK at once. (In the Lifeguard paper, it waits until shortly before the timeout.)
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

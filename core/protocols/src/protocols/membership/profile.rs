@@ -1,7 +1,4 @@
 //! Member metadata: a name and tags.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::string::String;
 use alloc::sync::Arc;

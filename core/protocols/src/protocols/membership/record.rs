@@ -13,9 +13,6 @@
 //! This order is total. A node keeps the newest record that it has received, so the order of
 //! arrival does not matter. Only the member itself raises its incarnation, to refute a suspicion or
 //! a failure. The profile has its own version, and is compared by that alone.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use rumormill_contract::Peer;
 use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};

@@ -3,9 +3,6 @@
 //! A *record* is an update about one member, and a member's *profile* is its name and tags. A
 //! *digest* is a hash of the member list. The *neighbours* are the live members, as other protocol
 //! layers see them. A *relay* pings a member on behalf of a node whose own ping got no ack.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

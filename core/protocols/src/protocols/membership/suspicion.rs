@@ -21,9 +21,6 @@
 //!
 //! Lifeguard instead counts the nodes that independently suspect the member, and gossips their
 //! names. Counting relays is faster, since they reply within the same probe, and needs fewer bytes.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use crate::protocols::membership::settings::Settings;
 

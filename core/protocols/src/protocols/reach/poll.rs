@@ -4,9 +4,6 @@
 //! Each message has a *requirement*: the share of its recipients that must get it before a timeout.
 //! The sender asks all recipients or a random sample to acknowledge. The message gets an *outcome*
 //! when the requirement is met, or when the timeout passes.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

@@ -1,8 +1,5 @@
 //! Follows the delivery confirmation of a broadcast: how many members have acknowledged it, and
 //! whether that is enough. The sender builds this status from the protocol's notices.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use rumormill_contract::Peer;
 use rumormill_contract::reach::{Outcome, Reach};

@@ -3,9 +3,6 @@
 //! A node sends a message through the broadcast layer below, asks members to acknowledge it, and
 //! *tracks* the message while it counts their acknowledgements. The first request may be
 //! piggybacked on the message itself. A node's *view* is the set of other members that it knows.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -2,9 +2,6 @@
 //!
 //! A node packs its broadcasts into numbered *segments*, which form its *stream*. That node is the
 //! stream's *origin*.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

@@ -4,9 +4,6 @@
 //! A *batch* is a sequence of length-prefixed messages. A *delivered batch* is one that is handed
 //! to the layer above. It has the same format, but may instead hold one reassembled message of any
 //! length.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::vec::Vec;
 

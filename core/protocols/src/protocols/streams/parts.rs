@@ -7,9 +7,6 @@
 //! A long queue copies its segments into larger buffers, called *slabs*. Its segments have left the
 //! processor's cache by the time they are evicted, so freeing each of them singly would take a
 //! quarter of a busy node's time.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};

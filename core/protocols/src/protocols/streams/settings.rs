@@ -3,9 +3,6 @@
 //!
 //! Each sender (*origin*) packs its messages into numbered, datagram-sized *segments*, which form
 //! its *stream*. Every node keeps recent segments in its *store*, to forward and retransmit them.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use bytes::Bytes;
 use rumormill_contract::rumor::{PayloadTooLong, Rumor};

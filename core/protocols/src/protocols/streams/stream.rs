@@ -7,9 +7,6 @@
 //! A *segment* holds a batch of short messages, or a fragment of a long one. Segments and messages
 //! are numbered separately. A segment is *unstable* while some member may still lack it. A child
 //! grants its parent *credit*: permission to send a number of further segments.
-//!
-//! This module is internal.
-#![doc(hidden)]
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -48,7 +48,6 @@ pub enum Message {
     /// Stops or resumes the publications that match a subscription.
     Pause { id: SubscriptionId, on: bool },
     /// A publication that the receiver forwards, or that the sender has forwarded.
-    #[doc(hidden)]
     Relayed(Box<Relayed>),
 }
 

@@ -36,7 +36,6 @@ pub struct Settings {
     /// The unread bytes at which a subscription drops messages. At least `backlog`.
     pub capacity: u64,
     /// The number of children per relay. Up to `fanout²` subscribers in one zone get direct copies.
-    #[doc(hidden)]
     #[serde(default = "fanout")]
     pub fanout: usize,
     /// How many bytes a publisher may queue for one slow member after that member's send window has
@@ -141,49 +140,43 @@ pub enum Request<P> {
     /// Drops all that is known of a former member.
     Forget(P),
     /// Records that a member supports batches and relaying, and is in this zone.
-    #[doc(hidden)]
     Relays(P, Zone),
     /// Like `Publish`, but for a batch of messages that the driver has already accepted from the
     /// application. A send window may have filled in the meantime, or a subscriber may have paused.
     /// In that case, the batch is queued instead of refused.
-    #[doc(hidden)]
     PublishBatch(Batch),
     /// Like `Read`, but takes all remaining messages of the next batch.
-    #[doc(hidden)]
     ReadBatch(SubscriptionId),
     /// Limits the send window for a member to this many bytes.
-    #[doc(hidden)]
     Window(P, u64),
     /// As `PublishBatch` with a ticket, and with [`Overflow::Drop`].
-    #[doc(hidden)]
     PublishOrDrop(Batch, Option<u64>),
     /// As `Subscribe`, with [`Overflow::Drop`].
-    #[doc(hidden)]
     SubscribeToLatest(Pattern),
     /// Lets a member get batches that contain several topics. The node requests this together with
     /// `Relays`; only stored traces of the suites tell the two apart.
-    #[doc(hidden)]
     Multiplexes(P),
     /// Sets whether the reader of a subscription is reachable. An unattended subscription still
     /// queues messages, but has no part in confirming them.
-    #[doc(hidden)]
     Attended(SubscriptionId, bool),
     /// Sends the publications that wait for slow readers, because this node is about to stop.
-    #[doc(hidden)]
     IgnorePauses,
     /// Sets the ranks of the members that a publisher avoids as relays.
-    #[doc(hidden)]
     Demote(Vec<(P, Rank)>),
     /// Extends the send window for a member by this many bytes, in place of any earlier extension.
-    #[doc(hidden)]
     Widen(P, u64),
     /// Records that this node has met a member while it was joining, and so before any of its
     /// subscriptions began.
-    #[doc(hidden)]
     MetOnJoining(P),
     /// Reports a gap of unknown size from a member to the subscriptions whose ids exceed `after`, up to `until`.
-    #[doc(hidden)]
-    Doubt { member: P, after: u64, until: u64 },
+    Doubt {
+        /// The publisher whose messages may be missing.
+        member: P,
+        /// The id of the last subscription that is not affected.
+        after: u64,
+        /// The id of the last subscription that is affected.
+        until: u64,
+    },
 }
 
 /// What the application learns.
@@ -213,10 +206,8 @@ pub enum Notice<P> {
         has: bool,
     },
     /// The next deliveries of this subscription.
-    #[doc(hidden)]
     ReadBatch(SubscriptionId, Deliveries<P>),
     /// A subscription with [`Overflow::Wait`] has begun to drop messages.
-    #[doc(hidden)]
     Overflowed {
         /// The subscription's pattern.
         pattern: Pattern,
