@@ -37,7 +37,7 @@ fn run() -> Option<()> {
         node.handle_timeout(now);
         node.handle_datagram(now, seed, black_box(&mut [0; 100]));
         black_box(node.send(now, "hello", &Requirement::default()).is_ok());
-        black_box(node.poll_event());
+        black_box(node.poll(now));
         black_box(node.poll_transmit(1));
     }
 }

@@ -305,7 +305,7 @@ impl Endpoint {
     }
 
     /// Asks one member to run its handler of this name, at a cost that does not grow with the cluster.
-    /// It is a [query](Self::query) with one reply; see [`Reply::into_result`].
+    /// It is a [query](Self::query) with one reply; see [`Reply::into_result`](crate::cluster::queries::Reply::into_result).
     ///
     /// # Errors
     /// If nothing was sent. After a [transient](CallError::is_transient) error, try again when the
