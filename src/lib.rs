@@ -245,7 +245,7 @@ pub mod subject {
 /// The properties and the seeded bugs of the built-in protocols, as `rumormill check` runs them.
 #[cfg(feature = "suites")]
 pub mod suites {
-    pub use rumormill_suites::{Report, Suite, SuiteError, catalogue};
+    pub use rumormill_suites::{BugReport, PropertyReport, Report, Suite, SuiteError, catalogue};
 }
 
 /// Replays recorded runs. [`rumormill_contract::trace`] describes the format.

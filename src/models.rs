@@ -36,8 +36,9 @@ pub mod exact {
 /// [`rumormill_engine::experiments`] has the details.
 pub mod experiments {
     pub use rumormill_engine::experiments::{
-        Experiment, Grid, Group, Lockstep, Measure, Members, Outcome, Point, PointResults, Results,
-        Shard, Summary, Sweep, Unsynchronised, Values, Views, Watch,
+        CheckedSummary, Experiment, Grid, Group, Kind, Lockstep, Measure, Members, MergeError,
+        Outcome, Point, PointResults, Results, Shard, Summary, Sweep, Tally, Unsynchronised,
+        Values, Views, Watch,
     };
 }
 
@@ -46,16 +47,21 @@ pub mod experiments {
 /// [`rumormill_engine::explore`] has the details.
 pub mod explore {
     pub use rumormill_engine::explore::{
-        Exploration, ExploreError, Graph, Limit, Limits, Property, PropertyKind, Report, Verdict,
-        explore,
+        Exploration, ExploreError, Graph, Limit, Limits, Progress, Property, PropertyKind, Report,
+        Run, Verdict, explore,
     };
+}
+
+/// The plots of simulations, as SVG.
+pub mod plot {
+    pub use rumormill_engine::plot::Plot;
 }
 
 /// Checks properties in random runs of worlds that are too large to explore, and shrinks failures.
 ///
 /// [`rumormill_engine::random`] has the details.
 pub mod random {
-    pub use rumormill_engine::random::{Counterexample, Failure, RandomCheck, Summary};
+    pub use rumormill_engine::random::{Counterexample, Failure, FaultKind, RandomCheck, Summary};
 }
 
 /// A discrete-event simulator for clusters of up to a million nodes.
@@ -74,7 +80,7 @@ pub mod simulate {
 /// [`rumormill_engine::stateright`] has the details.
 pub mod stateright {
     pub use rumormill_engine::stateright::{
-        ActorState, CrossCheck, ErasedModel, NodeActor, Search, SharedModel, SurelyModel,
+        ActorState, CrossCheck, Encoded, ErasedModel, NodeActor, Search, SharedModel, SurelyModel,
         second_opinion, serve, stateright,
     };
 }
@@ -92,7 +98,8 @@ pub mod stress {
 /// [`rumormill_engine::world`] has the details.
 pub mod world {
     pub use rumormill_engine::world::{
-        Application, Execution, ExecutionStep, Fault, Faults, Predicate, Scheduler, Seen, Setting,
-        Snapshot, Witness, World, WorldBuilder, WorldError, group, later_life,
+        Action, Application, Cost, Envelope, Execution, ExecutionError, ExecutionStep, Fault,
+        Faults, Local, Predicate, RenderedExecution, Scheduler, Seen, Setting, Snapshot, Witness,
+        World, WorldBuilder, WorldError, group, later_life,
     };
 }

@@ -9,7 +9,9 @@ pub use rumormill_tokio::{
 /// The feature `search` adds `Memory`, which holds a list of titles, and `Files`, which holds the file names below a
 /// directory. For ranking or stemming, implement [`Catalogue`](catalogue::Catalogue) yourself.
 pub mod catalogue {
-    pub use rumormill_tokio::catalogue::{Catalogue, Found, QueryCounters, QueryError};
+    pub use rumormill_tokio::catalogue::{
+        Catalogue, Found, QueryCounters, QueryError, RefusedQueries,
+    };
     #[cfg(feature = "search")]
-    pub use rumormill_tokio::catalogue::{Files, Limits, Memory, OpenError};
+    pub use rumormill_tokio::catalogue::{Files, LeftOut, Limits, Memory, OpenError};
 }

@@ -29,7 +29,7 @@ pub mod membership {
 /// [`rumormill_protocols::protocols::reach`] has the pseudo-code.
 pub mod reach {
     pub use rumormill_protocols::protocols::reach::{
-        Confirmer, Message, Notice, RecipientSet, Refusal, Request, Settings,
+        Confirmer, Message, Notice, Progress, RecipientSet, Refusal, Request, Settings,
     };
 }
 
