@@ -33,7 +33,9 @@ pub use rumormill_core::cluster::{
 };
 #[cfg(not(feature = "node"))]
 pub use rumormill_core::cluster::{gauges, hosting, map, placement, queries, reachability, topics};
-pub use rumormill_protocols::protocols::key_rotation::{OperationId, Storage};
+pub use rumormill_protocols::protocols::key_rotation::{
+    Change as KeyChange, OperationId, Progress as RotationProgress, Storage,
+};
 #[cfg(feature = "tls")]
 pub use rumormill_tokio::cluster::tls;
 #[cfg(feature = "node")]

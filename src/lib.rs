@@ -206,12 +206,22 @@ pub use rumormill_protocols::keys;
 #[cfg(feature = "node")]
 pub use rumormill_tokio::Cluster;
 
-/// Analytical models of gossip: how fast and how far a rumor spreads, and what a confirmation costs.
+/// Analytical models of gossip: how a rumor spreads, what a confirmation or a search costs, and how large a cluster is.
 pub mod analysis {
     pub use rumormill_protocols::analysis::{
         Group, Number, Reached, Refused, Targets, delivery, infect_and_die, lockstep, logistic,
         reach,
     };
+
+    /// How completely a search must find the holders of a file.
+    pub mod recall {
+        pub use rumormill_protocols::analysis::recall::RequiredRecall;
+    }
+
+    /// Confidence intervals for the size of a cluster.
+    pub mod size {
+        pub use rumormill_protocols::analysis::size::Size;
+    }
 }
 
 /// Runs one machine on datagrams and deadlines, without I/O.
@@ -220,8 +230,8 @@ pub mod analysis {
 /// hosts all others.
 pub mod driver {
     pub use rumormill_protocols::driver::{
-        Counters, Driver, DriverConfig, DriverError, Dropped, Incoming, Loss, Mismatch, Outgoing,
-        Recording, Refusals, SendFailure, SendFailures, Transmit, Work,
+        Counters, Driver, DriverConfig, DriverError, Dropped, Incoming, Loss, MAX_DATAGRAM,
+        Mismatch, Outgoing, Recording, Refusals, SendFailure, SendFailures, Transmit, Work,
     };
 }
 

@@ -14,6 +14,7 @@
 //! - [`simulate`] runs large clusters, and [`experiments`] summarise many such runs.
 //! - `stress`, with the feature of that name, runs real nodes on a simulated, faulty network.
 
+pub use rumormill_engine::diagram::sequence_diagram;
 pub use rumormill_engine::{ModelPeer, Weight};
 pub use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState, linearizability};
 
@@ -28,7 +29,7 @@ pub mod check {
 ///
 /// [`rumormill_engine::exact`] has the details.
 pub mod exact {
-    pub use rumormill_engine::exact::{Answer, Effort, Exact, Extremes, Reward};
+    pub use rumormill_engine::exact::{Answer, Effort, Estimate, Exact, Extremes, Reward, Sampled};
 }
 
 /// Many random runs of a simulation, and statistics with confidence intervals.
