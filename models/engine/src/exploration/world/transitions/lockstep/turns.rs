@@ -2,7 +2,7 @@
 //!
 //! Paths with the same result are merged after each event. So `n` messages take `2^n` steps instead of `n!`, and
 //! the rest of the round branches only if the order matters. The merged paths may differ in their numbers of
-//! steps, which does no harm, since `ClusterCheck::exact` counts only rounds.
+//! steps, which `ClusterCheck::exact` does not count. They always send the same messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
