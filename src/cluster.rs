@@ -26,10 +26,11 @@ pub use rumormill_contract::MAX_MEMBERS;
 pub use rumormill_core::cluster::{
     Aggregate, All, Config, ConfigError, ConfirmationCounts, Encryption, Endpoint, EndpointBuilder,
     EndpointDiagnostics, Event, ForgetError, ForgetRule, ForwardSecrecy, Histogram, Hit, KeyList,
-    KeyUsage, LeaveError, Links, MAX_MESSAGE, Member, MemberState, Metrics, NextKey, NotReady,
-    Outcome, Output, OverlayConfig, PathStats, Preset, RecentMessage, Recipients, Requirement,
-    RotateOptions, Rotation, RotationError, Scheduler, SearchId, SendError, ServiceError, Size,
-    Stale, StartError, Uncertainty, Unconfirmed, Unflushed, Warning, tag,
+    KeyUsage, LeaveError, Links, Live, MAX_MESSAGE, Member, MemberState, Metrics, NextKey,
+    NotReady, Outcome, Output, OverlayConfig, PathStats, Preset, RecentMessage, Recipients,
+    Requirement, RotateOptions, Rotation, RotationError, Scheduler, SearchId, SendError,
+    ServiceError, Size, Stale, StartError, Uncertainty, Unconfirmed, Unflushed, Unmet, Warning,
+    tag,
 };
 #[cfg(not(feature = "node"))]
 pub use rumormill_core::cluster::{gauges, hosting, map, placement, queries, reachability, topics};
@@ -42,7 +43,7 @@ pub use rumormill_tokio::cluster::tls;
 pub use rumormill_tokio::cluster::{
     AddressError, AdvertiseError, AdvertisedNameError, Cluster, ClusterBuilder, ConfirmedSend,
     Connections, DatagramSocket, Diagnostics, Events, InvalidSeed, JoinError, MemoryNetwork,
-    RotateKey, Search, Seed, SeedFault, SeedProblem, Transport, Unsent, testing,
+    RotateKey, Search, Seed, SeedFault, SeedProblem, Transport, Unsent, members, testing,
 };
 // These modules hold the items of the core, too, so the docs must not mark them as needing the feature.
 #[cfg_attr(docsrs, doc(auto_cfg = false))]

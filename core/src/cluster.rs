@@ -16,6 +16,7 @@
 // - The *list* is the member list, or the membership protocol that keeps it.
 // - A *review* is the housekeeping that runs once per probe interval.
 
+mod advice;
 pub mod builder;
 pub mod config;
 mod confirm;
@@ -34,7 +35,7 @@ mod turnover;
 mod view;
 
 pub use builder::{EndpointBuilder, StartError};
-pub use rumormill_contract::reach::{Outcome, Uncertainty};
+pub use rumormill_contract::reach::{Outcome, Uncertainty, Unmet};
 pub use rumormill_contract::util::histogram::Histogram;
 pub use rumormill_protocols::driver::session::{Encryption, ForwardSecrecy};
 
@@ -49,7 +50,7 @@ pub use event::{Event, Warning};
 pub use lifecycle::{ForgetError, ForgetRule, NotReady, Stale};
 pub use member::{Links, Member, MemberState};
 pub use metrics::{ConfirmationCounts, Metrics};
-pub use requirement::{All, Recipients, Requirement, tag};
+pub use requirement::{All, Live, Recipients, Requirement, tag};
 pub use services::broadcast::{RecentMessage, SendError, Unconfirmed};
 pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};

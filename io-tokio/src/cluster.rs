@@ -1,6 +1,7 @@
 //! A cluster node for applications on tokio: [`Cluster`] adds sockets, DNS, the key file and the data directory to an
 //! [`Endpoint`].
 
+mod advice;
 mod builder;
 #[cfg(feature = "tls")]
 mod certificate;
@@ -14,6 +15,7 @@ pub mod hosting;
 mod join_error;
 mod keys;
 pub mod map;
+pub mod members;
 mod moving;
 pub mod placement;
 pub mod queries;
@@ -23,6 +25,7 @@ mod resolver;
 mod search;
 mod sending;
 pub(crate) mod shared;
+mod spawning;
 mod stream;
 mod subscribers;
 mod task;
@@ -55,10 +58,11 @@ pub use keys::RotateKey;
 pub use rumormill_core::cluster::{
     Aggregate, All, Config, ConfigError, ConfirmationCounts, Encryption, Endpoint, EndpointBuilder,
     Event, EventQueue, ForgetError, ForgetRule, ForwardSecrecy, Histogram, Hit, KeyList, KeyUsage,
-    LeaveError, Limits, Links, MACHINE, MAX_MESSAGE, Member, MemberState, Metrics, NextKey,
+    LeaveError, Limits, Links, Live, MACHINE, MAX_MESSAGE, Member, MemberState, Metrics, NextKey,
     NotReady, Outcome, Output, OverlayConfig, PathStats, Preset, RecentMessage, Recipients,
     Requirement, RotateOptions, Rotation, RotationError, Scheduler, SearchId, SendError,
-    ServiceError, Size, Stale, StartError, Uncertainty, Unconfirmed, Unflushed, Warning, tag,
+    ServiceError, Size, Stale, StartError, Uncertainty, Unconfirmed, Unflushed, Unmet, Warning,
+    tag,
 };
 pub use search::Search;
 pub use sending::{ConfirmedSend, Unsent};
@@ -80,7 +84,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// |---|---|
 /// | [`builder`](Self::builder) | configure a node, and join a cluster |
 /// | [`readiness`](Self::readiness) | answer a readiness probe |
-/// | [`members`](Self::members) | read the member list |
+/// | [`member_state`](Self::member_state) | publish this node's state, and follow the live members with theirs |
 /// | [`events`](Self::events) | receive messages, membership changes and warnings |
 /// | [`broadcast`](Self::broadcast) | send a message to all members |
 /// | [`send`](Self::send) | do the same, and learn who has the message |
@@ -93,6 +97,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// | group | begin with |
 /// |---|---|
+/// | the member list | [`members`](Self::members), [`watch_members`](Self::watch_members), [`local_member`](Self::local_member) |
+/// | background work | [`spawn`](Self::spawn), [`now`](Self::now) |
 /// | calls between members | [`query`](Self::query), [`call`](Self::call), [`respond`](Self::respond) |
 /// | further services | [`placement`](Self::placement), [`gauge`](Self::gauge), [`search`](Self::search), [`protocol`](Self::protocol) |
 /// | this node's identity and settings | [`address`](Self::address), [`config`](Self::config), [`set_tag`](Self::set_tag), [`set_seeds`](Self::set_seeds) |
@@ -148,6 +154,13 @@ impl Cluster {
         self.shared.local_address
     }
 
+    /// The node's clock, as the time since 1970. The [timestamps](map::Item::timestamp) of this node's writes are on
+    /// this clock, which is simulated on a [`MemoryNetwork`].
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.shared.network.system_time(self.local_address())
+    }
+
     /// The settings in effect.
     #[must_use]
     pub fn config(&self) -> Config {
@@ -178,14 +191,20 @@ impl Cluster {
         self.shared.lock().endpoint.members()
     }
 
+    /// This node as a member, with its name and tags.
+    #[must_use]
+    pub fn local_member(&self) -> Member {
+        self.shared.lock().endpoint.local_member()
+    }
+
     /// Looks up a member by its identity, for example one that a confirmation reports as silent.
     #[must_use]
     pub fn member(&self, id: SocketPeer) -> Option<Member> {
         self.shared.lock().endpoint.member(id)
     }
 
-    /// Marks the failed members with this name or address as left, on all reachable nodes, and
-    /// returns them.
+    /// Marks the failed members with this name, address or identity as left, on all reachable
+    /// nodes, and returns them.
     ///
     /// A matching member that had already left is not returned. Key rotations stop waiting for
     /// every matching member, whether it is returned or not. A member that is still running rejoins
@@ -193,7 +212,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If there is no such member, or only a live one.
-    pub fn forget(&self, member: &str) -> Result<Vec<Member>, ForgetError> {
+    pub fn forget(&self, member: impl Into<queries::Callee>) -> Result<Vec<Member>, ForgetError> {
         self.shared.update(|state, now| state.endpoint.forget(now, member))
     }
 

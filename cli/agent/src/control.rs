@@ -44,6 +44,7 @@ use super::service::subscription::Deliveries;
 use super::service::throttle::Throttle;
 use super::service::watch::Changes;
 use super::service::{IDLE_TIMEOUT, Result, Service, count_refused, count_slow};
+use crate::protocol::advice::advise_caller;
 
 /// How long a new client may stay silent before it can lose its slot to a waiting client. The
 /// waiting client may be a `rumormill` command, so this must be shorter than that command's
@@ -350,12 +351,16 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         Request::Import(request) => Answer::Written(service.import(request).await?),
         Request::Publish(request) => Answer::Published(service.publish(request).await?),
         Request::Stats(request) => Answer::Stats(service.stats(request).await?.into()),
-        Request::Reachability(_) => Answer::Reachability(service.reachability().await?.into()),
+        Request::Reachability(_) => {
+            Answer::Reachability(service.reachability().await.map_err(advise_caller)?.into())
+        }
         Request::Owners(request) => Answer::Owners(service.owners(request)?),
         Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
         Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),
         Request::Subscribe(request) => {
-            return Ok(Reply::Messages(service.subscribe(&request, Framing::LINES).await?.into()));
+            return Ok(Reply::Messages(
+                service.subscribe(&request, Framing::LINES).await.map_err(advise_caller)?.into(),
+            ));
         }
         Request::Query(query) => return Ok(Reply::Replies(service.query(query).await?)),
         Request::Events(_) => return Ok(Reply::Events),

@@ -34,6 +34,7 @@
 //! An unknown field is an error. A node thus never silently ignores an option that it does not
 //! support.
 
+pub(crate) mod advice;
 pub mod confirmation;
 pub mod data;
 pub mod events;

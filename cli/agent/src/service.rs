@@ -46,6 +46,7 @@ use super::protocol::status::{
     Member, Message, Obstacle, Protocol, Services, Status, Totals, explain, has_details, now,
 };
 use super::protocol::text::beginning;
+use crate::protocol::advice::advise_sender;
 
 /// How long a server waits for a client that neither writes nor reads.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -117,7 +118,7 @@ impl Service {
     /// Broadcasts a message, after waiting for capacity. If the future is dropped, the message was
     /// not sent.
     pub(super) async fn broadcast(&self, message: Bytes) -> Result<Sent> {
-        let sequence = self.cluster.broadcast(message).await?;
+        let sequence = self.cluster.broadcast(message).await.map_err(advise_sender)?;
         Ok(Sent {
             origin: self.cluster.id().to_string(),
             sequence,

@@ -104,9 +104,7 @@ pub enum OutOfRange {
     #[error("the error probability must be at least 0 and below 1, not {0}")]
     Doubt(f64),
     /// The timeout is shorter than one tick.
-    #[error(
-        "the timeout (`within`) is below the timer resolution, which is 1 ms by default; give a longer one"
-    )]
+    #[error("the timeout (`within`) is below the timer resolution, which is 1 ms by default")]
     NoTime,
 }
 
@@ -259,9 +257,11 @@ impl<P> fmt::Display for Reach<P> {
 }
 
 /// The outcome of a confirmed send. Each message gets exactly one.
+///
+/// To treat every outcome but `Met` as an error, write [`into_result`](Self::into_result)`()?`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "P: Serialize", deserialize = "P: Deserialize<'de>"))]
-#[must_use = "the message may not have reached the required share"]
+#[must_use = "the message may not have reached the required share; check that with `into_result()?`"]
 pub enum Outcome<P> {
     /// The required share of the recipients has the message.
     Met(Reach<P>),
@@ -272,7 +272,48 @@ pub enum Outcome<P> {
     Open(Reach<P>),
 }
 
+/// An [`Outcome`] other than `Met`, as an error. The message or write is not taken back: some
+/// recipients may have it, and others may still get it.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Unmet<P> {
+    /// Too many recipients have failed, left or skipped the message.
+    #[error("too many recipients are gone to confirm the delivery: {0}")]
+    Missed(Reach<P>),
+    /// The timeout has passed, and the message is still spreading.
+    #[error("the delivery was not confirmed in time: {0}")]
+    Open(Reach<P>),
+}
+
+impl<P> Unmet<P> {
+    /// How many members have the message.
+    #[must_use]
+    pub fn reach(&self) -> &Reach<P> {
+        match self {
+            Self::Missed(reach) | Self::Open(reach) => reach,
+        }
+    }
+}
+
 impl<P> Outcome<P> {
+    /// Whether the required share of the recipients has the message.
+    #[must_use]
+    pub fn is_met(&self) -> bool {
+        matches!(self, Self::Met(_))
+    }
+
+    /// Returns the reach if the requirement is met.
+    ///
+    /// # Errors
+    /// If the outcome is `Missed` or `Open`.
+    pub fn into_result(self) -> Result<Reach<P>, Unmet<P>> {
+        match self {
+            Self::Met(reach) => Ok(reach),
+            Self::Missed(reach) => Err(Unmet::Missed(reach)),
+            Self::Open(reach) => Err(Unmet::Open(reach)),
+        }
+    }
+
     /// How many members have the message.
     #[must_use]
     pub fn reach(&self) -> &Reach<P> {
@@ -369,6 +410,16 @@ mod tests {
         assert_eq!(reach.acknowledged(), 9);
         assert_eq!(reach.recipients(), 10);
         assert_eq!(reach.error_probability(), 0.001);
+    }
+
+    #[test]
+    fn only_a_met_outcome_is_ok() {
+        let outcomes = [Outcome::Met, Outcome::Missed, Outcome::Open].map(|it| it(reach(9, 0)));
+        assert_eq!(outcomes.each_ref().map(Outcome::is_met), [true, false, false]);
+        assert_eq!(
+            outcomes.map(Outcome::into_result),
+            [Ok(reach(9, 0)), Err(Unmet::Missed(reach(9, 0))), Err(Unmet::Open(reach(9, 0)))]
+        );
     }
 
     #[test]

@@ -131,6 +131,8 @@ pub struct Endpoint {
     next_review: Duration,
     /// Whether a member has changed since the last review.
     has_member_changed: bool,
+    /// Grows with each change of a member.
+    member_revision: u64,
 }
 
 /// # Identity and diagnostics
@@ -158,6 +160,7 @@ impl Endpoint {
             epoch_check: EpochCheck::default(),
             next_review: now,
             has_member_changed: true,
+            member_revision: 0,
         }
     }
 

@@ -1,5 +1,6 @@
 //! A member, as applications see it.
 
+use alloc::collections::BTreeMap;
 use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -7,14 +8,18 @@ use core::time::Duration;
 use rumormill_contract::SocketPeer;
 use rumormill_contract::util::text::printable;
 use rumormill_protocols::protocols::membership::{Cause, Profile, State};
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::release;
 
 /// A snapshot of what this node knows about a member, which may be the node itself. Cheap to clone.
 ///
-/// It displays as `127.0.0.1:7101 (web-1)`.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// A member displays as `127.0.0.1:7101 (web-1)`. It is serialised with the fields `name`, `address`,
+/// `epoch`, `state`, `zone` and `tags`.
+///
+/// Two snapshots of one member differ once the member has changed. To track a process, use its [`id`](Self::id) as the key.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Member {
     pub(super) id: SocketPeer,
     pub(super) profile: Profile,
@@ -137,6 +142,19 @@ impl fmt::Display for Member {
             "" => write!(f, "{}", self.address()),
             name => write!(f, "{} ({})", self.address(), printable(name)),
         }
+    }
+}
+
+impl Serialize for Member {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("Member", 6)?;
+        fields.serialize_field("name", self.name())?;
+        fields.serialize_field("address", &self.address())?;
+        fields.serialize_field("epoch", &self.id.epoch())?;
+        fields.serialize_field("state", &self.state)?;
+        fields.serialize_field("zone", &self.zone())?;
+        fields.serialize_field("tags", &BTreeMap::from_iter(self.tags()))?;
+        fields.end()
     }
 }
 

@@ -125,6 +125,16 @@ impl From<All> for Recipients {
     }
 }
 
+/// Short for [`Recipients::live`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Live;
+
+impl From<Live> for Recipients {
+    fn from(Live: Live) -> Self {
+        Self::live()
+    }
+}
+
 /// A delivery requirement. By default, all members must acknowledge within ten seconds.
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]

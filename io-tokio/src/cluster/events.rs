@@ -44,15 +44,20 @@ impl Cluster {
         self.open_stream(Role::Observer)
     }
 
-    /// Like [`observe`](Self::observe), but without `Message` and `Missed` events. If
-    /// [`events`](Self::events) has not been called yet, the stream includes the events since the
-    /// node started.
+    /// Like [`observe`](Self::observe), but without `Message` and `Missed` events, for handlers and logs. To keep a
+    /// list of the members, [`watch_members`](Self::watch_members) is simpler.
+    ///
+    /// The stream begins with an [`Event::Joined`] for each other live member. Until [`events`](Self::events) is
+    /// called, the stream also includes the other events since the node started, as far as the node has kept them.
     pub fn observe_members(&self) -> Events {
         self.open_stream(Role::Monitor)
     }
 
     fn open_stream(&self, role: Role) -> Events {
-        let key = lock(&self.shared.subscribers).add(role);
+        let state = self.shared.lock();
+        let listed = if role == Role::Monitor { state.endpoint.members() } else { Vec::new() };
+        let key = lock(&self.shared.subscribers).add(role, &listed);
+        drop(state);
         self.shared.work.notify_one();
         Events { shared: Arc::clone(&self.shared), key }
     }

@@ -6,15 +6,14 @@
 //! ```
 //! # use rumormill_tokio as rumormill;
 //! use rumormill::cluster::map::Change;
-//! use rumormill::cluster::{All, Cluster, MemoryNetwork, Outcome};
+//! use rumormill::cluster::{Cluster, Live, MemoryNetwork};
 //!
 //! # #[tokio::main(flavor = "current_thread", start_paused = true)]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let network = MemoryNetwork::new(7);
 //! # let cluster = Cluster::builder().network(&network).join().await?;
 //! # let other = Cluster::builder().network(&network).seed(cluster.address()).join().await?;
-//! let outcome = cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
-//! assert!(matches!(outcome, Outcome::Met(_)));
+//! cluster.map().put("flags/dark-mode", "on").confirmed_by(Live).await?.into_result()?;
 //! assert_eq!(other.map().get("flags/dark-mode").as_deref(), Some(&b"on"[..]));
 //!
 //! let mut changes = other.map().watch("flags/");
@@ -27,6 +26,7 @@
 //! ```
 
 mod typed;
+mod value;
 mod watch;
 mod writing;
 
@@ -36,6 +36,7 @@ use bytes::Bytes;
 pub use rumormill_core::cluster::map::*;
 
 pub use self::typed::{DecodeError, Decoded, TypedItem, TypedMap};
+pub use self::value::{Value, ValueWatch};
 pub use self::watch::Watch;
 pub use self::writing::{ConfirmedWrite, PendingWrite};
 use super::{Cluster, NotReady, Stale};

@@ -60,7 +60,8 @@ impl Cluster {
     pub async fn broadcast(&self, payload: impl Into<Bytes>) -> Result<u64, SendError> {
         let payload = payload.into();
         let sending = self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone()));
-        sending.await.inspect(|_| self.shared.cork.count_message())
+        let sent = sending.await.inspect_err(|error| self.shared.advise(error));
+        sent.inspect(|_| self.shared.cork.count_message())
     }
 
     /// Like [`broadcast`](Self::broadcast), but never waits.
@@ -225,7 +226,7 @@ impl ConfirmedSend {
             }
         };
         let result = cluster.shared.runtime.timeout(limit, sending).await;
-        result.unwrap_or(Err(last_error)).inspect_err(|_| cluster.shared.count_refusal())
+        result.unwrap_or(Err(last_error)).inspect_err(|error| cluster.shared.report_refusal(error))
     }
 }
 

@@ -24,6 +24,7 @@ use tokio::sync::{self, Notify};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::advice::{Advised, RecentAdvice};
 use super::cork::Cork;
 use super::handlers::{Answers, Handlers, Worker};
 use super::subscribers::Subscribers;
@@ -91,6 +92,7 @@ pub(crate) struct State {
     pub(super) catalogue_metrics: QueryCounters,
     /// The confirmed calls that have ended with an error.
     pub(super) refused_confirmations: u64,
+    pub(super) advice: RecentAdvice,
     pub(super) seeds: Seeds,
     /// A commit of durable protocol state that is waiting to be written to disk.
     pub(crate) protocol_commit: Option<ProtocolCommit>,
@@ -144,6 +146,7 @@ impl Shared {
                 key_operations: BTreeMap::new(),
                 catalogue_metrics: QueryCounters::default(),
                 refused_confirmations: 0,
+                advice: RecentAdvice::default(),
                 seeds: Seeds::default(),
                 protocol_commit: None,
             }),
@@ -275,7 +278,7 @@ impl Shared {
     }
 
     /// Retries until a confirmation has begun. The wait counts towards the timeout of the requirement.
-    pub(super) async fn confirm<T, E: Clone + PartialEq>(
+    pub(super) async fn confirm<T, E: Advised + Clone + PartialEq>(
         &self,
         mut requirement: Requirement,
         is_transient: fn(&E) -> bool,
@@ -286,7 +289,13 @@ impl Shared {
             self.read_clock(state, now);
             attempt(state, now, &requirement)
         });
-        retrying.await.inspect_err(|_| self.count_refusal())
+        retrying.await.inspect_err(|error| self.report_refusal(error))
+    }
+
+    /// Counts a confirmed call that has ended with an error, and logs the advice.
+    pub(super) fn report_refusal(&self, error: &impl Advised) {
+        self.count_refusal();
+        self.advise(error);
     }
 
     pub(super) fn count_refusal(&self) {

@@ -4,13 +4,18 @@
 //! read from one shared log, each at its own position. When that log overflows, its oldest events are
 //! dropped. An observer's own queue holds only the reports of the dropped events that it has missed.
 
+mod roster;
+
 use std::collections::BTreeMap;
+use std::iter;
 use std::ops::Range;
 use std::task::{Poll, Waker};
 
 use rumormill_core::cluster::event::messages::Messages;
-use rumormill_core::cluster::{Event, EventQueue};
+use rumormill_core::cluster::{Event, EventQueue, Member};
 use tokio::sync::Notify;
+
+use self::roster::{Roster, Unreported};
 
 /// The size limit of a queue without backpressure, in bytes. This is twice the amount of stored
 /// messages that a node can receive when it joins.
@@ -37,12 +42,15 @@ struct Subscriber {
     queue: EventQueue,
     /// For an observer, the number of the next event that it reads from the log.
     position: Option<u64>,
+    /// For a monitor, the members for which it has had no `Joined`.
+    unreported: Unreported,
     waker: Option<Waker>,
 }
 
 pub(super) struct Subscribers {
     all: BTreeMap<u64, Subscriber>,
     log: Log,
+    roster: Roster,
     last_key: u64,
     is_closed: bool,
 }
@@ -79,28 +87,42 @@ const FIRST: u64 = 0;
 impl Default for Subscribers {
     fn default() -> Self {
         let all = BTreeMap::from([(FIRST, Subscriber::new(Role::Buffer))]);
-        Self { all, log: Log::default(), last_key: FIRST, is_closed: false }
+        Self {
+            all,
+            log: Log::default(),
+            roster: Roster::default(),
+            last_key: FIRST,
+            is_closed: false,
+        }
     }
 }
 
 impl Subscribers {
-    /// Returns the key of a new queue.
-    pub(super) fn add(&mut self, role: Role) -> u64 {
+    /// Returns the key of a new queue. `listed` is the node's member list.
+    pub(super) fn add(&mut self, role: Role, listed: &[Member]) -> u64 {
         let mut new = Subscriber::new(role);
         match role {
             Role::Consumer => new.queue = self.all.remove(&FIRST).map_or(new.queue, |it| it.queue),
-            Role::Monitor => {
-                let mut earlier = self.all.get(&FIRST).map(|first| first.queue.clone());
-                while let Some(event) = earlier.as_mut().and_then(EventQueue::pop) {
-                    new.push(&event);
-                }
-            }
+            Role::Monitor => self.introduce_members(&mut new, listed),
             Role::Observer => new.position = Some(self.log.numbers.end),
             Role::Buffer => {}
         }
         self.last_key += 1;
         self.all.insert(self.last_key, new);
         self.last_key
+    }
+
+    /// Gives a new monitor the events since the node's start. If some of these are gone, the present members replace
+    /// the membership events.
+    fn introduce_members(&self, monitor: &mut Subscriber, listed: &[Member]) {
+        let mut buffer = self.all.get(&FIRST).map(|first| first.queue.clone());
+        let mut history = Vec::from_iter(iter::from_fn(|| buffer.as_mut()?.pop()));
+        if buffer.is_some() && !matches!(history.first(), Some(Event::Lagged(_))) {
+            return history.iter().for_each(|event| monitor.push(event));
+        }
+        history.retain(|event| roster::subject(event).is_none());
+        self.roster.events().chain(history).for_each(|event| monitor.push(&event));
+        monitor.unreported = self.roster.unreported(listed);
     }
 
     /// Returns the queue, so that the caller can free it outside the lock.
@@ -124,6 +146,7 @@ impl Subscribers {
     }
 
     pub(super) fn publish(&mut self, event: Event) {
+        self.roster.apply(&event);
         self.all.values_mut().for_each(|subscriber| subscriber.push(&event));
         if self.has_observer() {
             self.append_to_log(event);
@@ -175,14 +198,25 @@ impl Subscribers {
 
 impl Subscriber {
     fn new(role: Role) -> Self {
-        Self { role, queue: EventQueue::default(), position: None, waker: None }
+        Self {
+            role,
+            queue: EventQueue::default(),
+            position: None,
+            unreported: Unreported::default(),
+            waker: None,
+        }
     }
 
     fn push(&mut self, event: &Event) {
         match self.role {
             Role::Monitor if matches!(event, Event::Message { .. } | Event::Missed { .. }) => {}
             Role::Observer => {}
-            Role::Monitor | Role::Buffer => self.queue.push(event.clone(), OBSERVED),
+            Role::Monitor => {
+                if let Some(event) = self.unreported.translate(event) {
+                    self.queue.push(event, OBSERVED);
+                }
+            }
+            Role::Buffer => self.queue.push(event.clone(), OBSERVED),
             Role::Consumer => self.queue.push(event.clone(), EventQueue::LIMIT),
         }
     }

@@ -36,37 +36,21 @@ pub use self::faults::FaultKind;
 pub use self::runner::{FaultTest, TestCluster, TestFailure};
 use super::Cluster;
 pub use crate::net::memory::{Link, NotRunning};
-use crate::runtime::catch_panic;
 
 /// Any error of the application, or of a test.
 pub type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// Spawns a task of the application as part of a node's process. The task pauses with the node,
-/// and is dropped when the node crashes or stops. If it panics, a [`FaultTest`] fails.
-///
-/// This also works with a node on sockets, so the application needs no separate code for tests.
-///
-/// # Panics
-/// If it is called outside a tokio runtime.
+/// The name under which the manual of 0.1.7 has [`Cluster::spawn`].
+#[doc(hidden)]
 pub fn spawn(node: &Cluster, task: impl Future<Output = ()> + Send + 'static) {
-    let closed = node.closed();
-    let process = node.shared.process.clone();
-    node.shared.spawn(async move {
-        tokio::select! {
-            biased;
-            () = closed => {}
-            result = catch_panic(task) => if let (Err(message), Some(process)) = (result, process) {
-                process.report_panic(&message);
-            },
-        }
-    });
+    node.spawn(task);
 }
 
 /// Gives a node on an in-memory network the equivalent of a handler for `SIGTERM`.
 pub(super) fn leave_on_termination(node: &Cluster) {
     let Some(process) = node.shared.process.clone() else { return };
     let weak = node.weak_clone();
-    spawn(node, async move {
+    node.spawn(async move {
         process.termination().await;
         let _may_be_unconfirmed = weak.leave().await;
     });

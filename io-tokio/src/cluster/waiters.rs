@@ -24,6 +24,7 @@ use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, Requirement, SearchId};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
+use super::members;
 use super::reachability::Tests;
 use crate::latch::Latch;
 use crate::sent::Reporter;
@@ -51,6 +52,7 @@ pub(super) struct Waiters {
     pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
     pub(super) plain_writes: Calls<WriteId, Result<(), WriteError>>,
     pub(super) watches: Streams<WatchId>,
+    pub(super) members: members::Wakers,
     /// The hits of each search. The channels need no bound, since the protocol limits the hits.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
     pub(super) subscriptions: Streams<SubscriptionId>,
@@ -76,8 +78,8 @@ pub(super) struct Waiters {
     /// The endpoint's counter of placement changes, as last seen. When it changes, the `rebalances`
     /// are woken.
     revision: u64,
-    /// The number of the newest stream. Streams of notices and of rebalances are numbered, since
-    /// the endpoint gives them no id.
+    /// The number of the newest stream. Streams of notices, rebalances and members are numbered,
+    /// since the endpoint gives them no id.
     last_stream: u64,
 }
 
@@ -188,8 +190,9 @@ impl Waiters {
             self.shard_calls.complete(id, result);
         }
         if mem::replace(&mut self.revision, endpoint.placement_revision()) != self.revision {
-            mem::take(&mut self.rebalances.0).into_values().for_each(Waker::wake);
+            self.rebalances.wake_all();
         }
+        self.members.wake(endpoint, now);
         while let Some(id) = endpoint.poll_changed() {
             self.watches.remove(id).into_iter().for_each(Waker::wake);
         }
@@ -238,6 +241,12 @@ impl<K: Ord> Streams<K> {
     }
 }
 
+impl<K> Streams<K> {
+    pub(super) fn wake_all(&mut self) {
+        mem::take(&mut self.0).into_values().for_each(Waker::wake);
+    }
+}
+
 impl<K> Default for Streams<K> {
     fn default() -> Self {
         Self(BTreeMap::new())
@@ -246,6 +255,6 @@ impl<K> Default for Streams<K> {
 
 impl<K> Drop for Streams<K> {
     fn drop(&mut self) {
-        mem::take(&mut self.0).into_values().for_each(Waker::wake);
+        self.wake_all();
     }
 }

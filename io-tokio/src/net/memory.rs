@@ -50,7 +50,7 @@ pub(crate) const LONGEST_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
 ///
 /// ```
 /// # use rumormill_tokio as rumormill;
-/// use rumormill::cluster::{Cluster, MemoryNetwork, Outcome};
+/// use rumormill::cluster::{Cluster, MemoryNetwork};
 ///
 /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -59,9 +59,9 @@ pub(crate) const LONGEST_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
 /// let b = Cluster::builder().network(&network).seed(a.address()).join().await?;
 ///
 /// network.partition([a.address()], [b.address()]);
-/// assert!(!matches!(a.send("anyone?").await?, Outcome::Met(_)));
+/// assert!(!a.send("anyone?").await?.is_met());
 /// network.heal();
-/// assert!(matches!(a.send("again").await?, Outcome::Met(_)));
+/// assert!(a.send("again").await?.is_met());
 /// # Ok(())
 /// # }
 /// ```
@@ -190,7 +190,7 @@ impl MemoryNetwork {
     }
 
     /// Suspends a node, as `SIGSTOP` would. Its timers, commits, handlers and
-    /// [spawned](crate::cluster::testing::spawn) tasks stand still, and up to 2,048 datagrams wait for it.
+    /// [spawned](crate::Cluster::spawn) tasks stand still, and up to 2,048 datagrams wait for it.
     /// Other tasks can still use its handles, but the node sends nothing until it resumes.
     ///
     /// # Errors
@@ -208,7 +208,7 @@ impl MemoryNetwork {
     }
 
     /// Stops a node as a power failure would. It sends nothing more, and its handlers and
-    /// [spawned](crate::cluster::testing::spawn) tasks are dropped. Unlike with
+    /// [spawned](crate::Cluster::spawn) tasks are dropped. Unlike with
     /// [`abort`](crate::Cluster::abort), changes whose commit has not finished are lost.
     ///
     /// When this returns, a new node can take the address and the data directory.
@@ -277,6 +277,11 @@ impl MemoryNetwork {
         control.termination.open();
         control.exited.opened().await;
         Ok(())
+    }
+
+    /// The process that runs at this address.
+    pub(crate) fn process(&self, node: SocketAddr) -> Result<Process, NotRunning> {
+        Ok(Process { address: node, network: self.clone(), control: self.control(node)? })
     }
 
     /// Undoes one call of `block`. Other blocks and partitions of the pair stay.

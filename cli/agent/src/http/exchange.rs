@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::guard::Grant;
 use super::query::{BadUrl, Query};
 use super::response::{Response, marked, text};
+use crate::protocol::advice::advise_caller;
 use crate::protocol::freshness::Staleness;
 use crate::service::freshness::StaleRead;
 use crate::service::{IDLE_TIMEOUT, Service, count_slow};
@@ -80,12 +81,13 @@ impl From<StaleRead> for Failure {
 impl From<ServiceError> for Failure {
     fn from(error: ServiceError) -> Self {
         use ServiceError::{Client, InvalidName, Members, Overlay};
+        let reason = advise_caller(error);
         match error {
             InvalidName(_) | Overlay | Client | Members(SendError::Requirement(_)) => {
-                Self::invalid(error)
+                Self::invalid(reason)
             }
-            Members(SendError::NoRecipients) => Self::new(StatusCode::NOT_FOUND, error.to_string()),
-            _ => Self::unavailable(error),
+            Members(SendError::NoRecipients) => Self::new(StatusCode::NOT_FOUND, reason),
+            _ => Self::unavailable(reason),
         }
     }
 }

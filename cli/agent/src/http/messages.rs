@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use super::exchange::{Exchange, Failure, Upload, read};
 use super::query::Query;
 use super::response::{EVENTS, Response, confirmed, json, marked, stream};
+use crate::protocol::advice::advise_sender;
 use crate::protocol::confirmation::{Confirmation, Kind, Proof};
 use crate::protocol::request::Payload;
 use crate::protocol::topics::{Publish, Subscribe};
@@ -56,12 +57,12 @@ impl Exchange {
         }
         let Some(wanted) = wanted else {
             let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
-            let sent = sent.unwrap_or_else(|_| Err(SendError::Blocked.into()));
+            let sent = sent.unwrap_or_else(|_| Err(advise_sender(SendError::Blocked).into()));
             return Ok(json(&sent.map_err(Failure::unavailable)?));
         };
         check(&wanted)?;
         if service.cluster.config().overlay.is_some() {
-            return Err(Failure::invalid(SendError::Overlay));
+            return Err(Failure::invalid(advise_sender(SendError::Overlay)));
         }
         let proof = &service.send(message, &wanted).await.map_err(Failure::unavailable)?;
         Ok(confirmed(
@@ -127,7 +128,7 @@ impl Exchange {
 fn not_subscribed(readiness: Result<(), NotReady>) -> Failure {
     let cause = match readiness {
         Ok(()) => "some members have not acknowledged it; try again".into(),
-        Err(_) => SendError::NotJoined.to_string(),
+        Err(_) => advise_sender(SendError::NotJoined),
     };
     Failure::unavailable(format!("the subscription was not established: {cause}"))
 }

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::remedy::{prevention, remedy};
 use super::status::State;
+use crate::protocol::advice::{advise_caller, advise_sender};
 
 /// The delivery requirement of a message or a write.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -105,7 +106,7 @@ impl Confirmation {
             Err(ServiceError::Members(why)) => {
                 return Err(self.explain(cluster, why, "the message was not sent"));
             }
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(advise_caller(error)),
         };
         Ok(Proof::at(cluster, None, &outcome, begun.elapsed(), failed))
     }
@@ -192,8 +193,8 @@ impl Confirmation {
                 format!("{why}, so {refused}; {}, or {TRUST}", remedy(cluster, why))
                     + prevention(cluster, why)
             }
-            SendError::NotJoined => format!("{error}, or {TRUST}"),
-            error => error.to_string(),
+            SendError::NotJoined => format!("{}, or {TRUST}", advise_sender(error)),
+            error => advise_sender(error),
         }
     }
 }

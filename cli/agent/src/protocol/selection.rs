@@ -9,6 +9,7 @@ use rumormill_tokio::cluster::{self, Recipients, SendError, ServiceError};
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
+use crate::protocol::advice::advise_caller;
 
 /// Which members to ask, and how long to wait for them. By default, all live members are asked.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,7 +54,7 @@ impl Selection {
     /// Formats the error of a request that could not be sent to any member.
     pub fn explain(&self, error: ServiceError) -> String {
         if error != ServiceError::Members(SendError::NoRecipients) {
-            return error.to_string();
+            return advise_caller(error);
         }
         let member = self.member.iter().map(|member| format!("the name or address {member}"));
         let tags = self.tags.iter().map(|(key, value)| format!("the tag {key}={value}"));

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 
 use super::Service;
 use super::freshness::StaleRead;
+use crate::protocol::advice::advise_writer;
 use crate::protocol::confirmation::{Confirmation, Proof};
 use crate::protocol::map::import::{ImportError, plan};
 use crate::protocol::map::{Delete, Entry, Get, Import, Lookup, Put, Written};
@@ -131,16 +132,17 @@ impl Service {
 /// Converts a write error for the client. `made` is the number of writes of this request that had
 /// already succeeded.
 fn refusal(cluster: &Cluster, error: WriteError, wait: Wait<'_>, made: usize) -> WriteFailure {
+    let text = advise_writer(&error);
     let reason = match (&error, wait) {
         (WriteError::Unconfirmable(why), Wait::Confirmed(wanted)) => {
             wanted.explain_for_write(cluster, *why)
         }
-        (WriteError::Stale(_), _) => format!("{error}; try again later, or use --at-least"),
+        (WriteError::Stale(_), _) => format!("{text}; try again later, or use --at-least"),
         (WriteError::NotJoined(_), _) => {
-            format!("{error}; to write on this node alone, use --local")
+            format!("{text}; to write on this node alone, use --local")
         }
         (WriteError::Unacknowledged, _) => format!("{error}; --local accepts this risk"),
-        _ => error.to_string(),
+        _ => text,
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };
     WriteFailure::Refused(error, reason + earlier)

@@ -8,6 +8,7 @@ use rumormill_tokio::cluster::{NotReady, SendError};
 use tokio::time::timeout;
 
 use super::{Result, Service};
+use crate::protocol::advice::{advise_caller, advise_sender};
 use crate::protocol::confirmation::Confirmation;
 use crate::protocol::topics::{Publish, Published};
 
@@ -49,7 +50,7 @@ impl Service {
             }
             None => {
                 self.join().await?;
-                (publish.await?, Vec::new())
+                (publish.await.map_err(advise_caller)?, Vec::new())
             }
         };
         Ok(Published {
@@ -73,7 +74,7 @@ impl Service {
         {
             timeout(JOIN_TIMEOUT, self.cluster.ready_without_map())
                 .await
-                .or(Err(SendError::NotJoined))??;
+                .map_err(|_| advise_sender(SendError::NotJoined))??;
         }
         Ok(())
     }

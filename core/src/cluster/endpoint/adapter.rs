@@ -92,6 +92,9 @@ pub trait Adapter {
 
     /// A counter that grows whenever the owners in any placement may have changed.
     fn placement_revision(&self) -> u64;
+
+    /// A counter that grows when a member is added or removed, or changes its state, name or tags.
+    fn member_revision(&self) -> u64;
 }
 
 impl Adapter for Endpoint {
@@ -215,6 +218,10 @@ impl Adapter for Endpoint {
 
     fn are_protocols_established(&self) -> bool {
         !self.are_protocols_starting() && !self.services.hosting.awaits_first_commit()
+    }
+
+    fn member_revision(&self) -> u64 {
+        self.member_revision
     }
 
     fn placement_revision(&self) -> u64 {

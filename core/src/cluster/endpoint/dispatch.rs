@@ -247,6 +247,7 @@ impl Endpoint {
 
     fn on_member(&mut self, change: &MemberChange) {
         self.has_member_changed = true;
+        self.member_revision += 1;
         self.each_service(|service, cx| service.on_member(cx, change));
     }
 

@@ -18,6 +18,7 @@ use rumormill_protocols::protocols::lifecycle;
 use super::Endpoint;
 use super::adapter::Adapter;
 use crate::cluster::config::{millionths, ticks};
+use crate::cluster::queries::Callee;
 use crate::cluster::services::keys::{KeyJobs, with_keys};
 use crate::cluster::{
     Aggregate, Event, LeaveError, NextKey, RotateOptions, RotationError, Size, Unflushed,
@@ -49,6 +50,18 @@ impl Endpoint {
     #[must_use]
     pub fn member(&self, id: SocketPeer) -> Option<Member> {
         self.view.get(id).map(|_| self.view.describe(id))
+    }
+
+    /// This node as a member, with its name and tags.
+    #[must_use]
+    pub fn local_member(&self) -> Member {
+        let member = self.view.describe(self.id());
+        if member.is_described {
+            return member;
+        }
+        // A client and a node of an overlay have no entry on a member list.
+        let profile = self.services.placements.profile(&self.view.config).unwrap_or_default();
+        Member { profile, is_described: true, ..member }
     }
 
     /// The size of the cluster. `None` until an overlay has its first estimate.
@@ -95,12 +108,13 @@ impl Endpoint {
         });
         self.request_lifecycle(lifecycle::Request::Rename(config.name.clone()));
         self.view.config = config;
+        self.member_revision += 1;
         self.services.placements.invalidate();
         Ok(())
     }
 
-    /// Declares that the failed or absent members with this name or address are gone for good, and
-    /// returns them.
+    /// Declares that the failed or absent members with this name, address or identity are gone for
+    /// good, and returns them.
     ///
     /// All reachable nodes mark these members as having left, and key rotations no longer wait for
     /// them.
@@ -110,9 +124,13 @@ impl Endpoint {
     ///
     /// # Errors
     /// If there is no such member, or only a live one.
-    pub fn forget(&mut self, now: Duration, member: &str) -> Result<Vec<Member>, ForgetError> {
+    pub fn forget(
+        &mut self,
+        now: Duration,
+        member: impl Into<Callee>,
+    ) -> Result<Vec<Member>, ForgetError> {
         self.view.advance(now);
-        let failed = self.lifecycle_view().to_forget(member)?;
+        let failed = self.lifecycle_view().to_forget(&member.into())?;
         Ok(self.forget_members(failed))
     }
 

@@ -17,13 +17,14 @@ use rumormill_contract::util::text::printable;
 use rumormill_contract::{Peer, SocketPeer};
 
 use super::LifecycleView;
+use crate::cluster::queries::Callee;
 use crate::cluster::{Member, MemberState, Scheduler, Uncertainty};
 
 /// Why no member was forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ForgetError {
-    /// No member has this name or address.
+    /// No member has this name, address or identity.
     #[error("no member has the name or address `{}`; check the member list", printable(.0))]
     Unknown(String),
     /// The member is live.
@@ -122,22 +123,32 @@ impl LifecycleView<'_> {
         }
     }
 
-    /// The failed and absent members with this name or address. If there are none, the matching
-    /// members that have left.
-    pub(crate) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
+    /// The failed and absent members with this name, address or identity. If there are none, the
+    /// matching members that have left.
+    pub(crate) fn to_forget(self, member: &Callee) -> Result<Vec<Member>, ForgetError> {
         self.check_list()?;
-        let address = member.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
         let mut named = self.view.members();
         named.extend(self.unlisted(&named));
-        named.retain(|it| {
-            Some(it.address()) == address || !member.is_empty() && it.name() == member
-        });
+        let text = match member {
+            Callee::Id(id) => {
+                named.retain(|it| it.id == *id);
+                id.to_string()
+            }
+            Callee::Name(name) => {
+                let address =
+                    name.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
+                named.retain(|it| {
+                    Some(it.address()) == address || !name.is_empty() && it.name() == name
+                });
+                name.clone()
+            }
+        };
         let is_missing = |it: &mut Member| it.state == MemberState::Failed || it.id.is_contact();
         let failed: Vec<_> = named.extract_if(.., is_missing).collect();
         match named.iter().find(|it| it.is_live()) {
             _ if !failed.is_empty() => Ok(failed),
             Some(live) => Err(ForgetError::NotFailed(Box::new(live.clone()))),
-            None if named.is_empty() => Err(ForgetError::Unknown(member.to_string())),
+            None if named.is_empty() => Err(ForgetError::Unknown(text)),
             None => Ok(named),
         }
     }

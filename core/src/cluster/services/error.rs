@@ -1,6 +1,7 @@
 //! Why [topics](super::topics), [queries](super::queries) and [gauges](super::gauges) refuse a call. All
 //! three need the member list.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
@@ -12,6 +13,9 @@ use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::{Member, Recipients, SendError};
 
 /// Why a call about a topic, a query or a gauge was refused. Nothing was sent, and nothing has changed.
+///
+/// The text of a refused publication or query states only the fact, so a service can pass it on to its clients. The
+/// operator needs the [advice](Self::advice), too.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServiceError {
@@ -35,16 +39,12 @@ pub enum ServiceError {
     },
     /// Backpressure: subscribers have not taken earlier messages, or too many operations are in
     /// progress.
-    #[error(
-        "earlier messages or requests are still in flight, so nothing was sent; try again later"
-    )]
+    #[error("earlier messages or requests are still in flight, so nothing was sent")]
     Blocked,
     /// The member at this address has not announced its subscriptions yet. The node waits for these
     /// announcements before its first publication, and before each confirmed publication. It stops
     /// waiting for a silent member after the stall timeout.
-    #[error(
-        "the member at {0} has not announced its subscriptions yet, so nothing was sent; try again, or allow more time than the stall timeout"
-    )]
+    #[error("the member at {0} has not announced its subscriptions yet, so nothing was sent")]
     UnknownSubscriptions(SocketAddr),
     /// No member, or none of the selected recipients, is known to subscribe to the topic.
     #[error("no member subscribes to the topic, so nothing was sent")]
@@ -55,14 +55,12 @@ pub enum ServiceError {
     Members(#[from] SendError),
     /// The node has just started without seeds, and is alone. It may be a restarted member of a
     /// running cluster, so it waits six probe intervals for that cluster to find it.
-    #[error(
-        "the node has just started alone, and members of an earlier run may still find it; wait, or set an expected size of 1"
-    )]
+    #[error("the node has just started alone, and members of an earlier run may still find it")]
     JustStarted,
     /// This node is [not on the other members' lists](crate::cluster::NotReady::Unlisted), so they
     /// would not answer it.
     #[error(
-        "the other members do not reach this node at its advertised address, so nothing was sent; check that address"
+        "the other members do not reach this node at its advertised address, so nothing was sent"
     )]
     Unlisted,
     /// The requirement asks subscribers to confirm that they have
@@ -76,20 +74,35 @@ pub enum ServiceError {
     #[error("this service needs the member list, which an overlay does not have")]
     Overlay,
     /// A client is on no member list, so the members would not answer it.
-    #[error("a client has no topics, queries or statistics; use a member")]
+    #[error("a client has no topics, queries or statistics")]
     Client,
     /// The node is leaving, or has stopped.
-    #[error("the node has left the cluster; start a new one")]
+    #[error("the node has left the cluster")]
     Closed,
     /// The recipient was selected by name, and two processes have that name. The node is checking
     /// whether the older process still runs, which takes at most eight probe intervals.
-    #[error(
-        "two processes have this name, and the older may have crashed, so nothing was sent; try again, or give an address"
-    )]
+    #[error("two processes have this name, and the older may have crashed, so nothing was sent")]
     AmbiguousName,
 }
 
 impl ServiceError {
+    /// What the node's operator or programmer can do about the error.
+    #[must_use]
+    pub fn advice(&self) -> Option<String> {
+        let advice = match self {
+            Self::Members(why) => return why.advice(),
+            Self::Closed => return SendError::Closed.advice(),
+            Self::Blocked => "try again later",
+            Self::UnknownSubscriptions(_) => "try again, or allow more time than the stall timeout",
+            Self::JustStarted => "wait, or set an expected size of 1",
+            Self::Unlisted => "check that address",
+            Self::Client => "use a member",
+            Self::AmbiguousName => "try again, or give an address",
+            _ => return None,
+        };
+        Some(advice.into())
+    }
+
     /// Whether the same call may succeed after the node has handled a datagram or a timeout.
     #[must_use]
     pub fn is_transient(&self) -> bool {

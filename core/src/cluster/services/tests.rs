@@ -126,7 +126,7 @@ fn a_stored_write_is_confirmed_only_after_the_commits() {
 #[test]
 fn an_ephemeral_entry_is_hidden_when_its_owner_fails() {
     let mut pair = maps(false);
-    let watch = pair.at(2, |it, _| it.watches.add(""));
+    let watch = pair.at(2, |it, _| it.watches.add(super::map::Keys::Prefix("".into())));
     write_at_first(&mut pair, &Write::put("a", "1").ephemeral());
     pair.run(to_map);
     let changes = |it: &mut MapService, _: &mut Cx<'_>| {

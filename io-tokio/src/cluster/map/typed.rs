@@ -16,7 +16,7 @@ use super::{Map, PendingWrite, Watch};
 /// The values are JSON, so that `rumormill kv` and programs in other languages can read and write them, and a later
 /// release of an application can add fields.
 pub struct TypedMap<T> {
-    map: Map,
+    pub(super) map: Map,
     values: PhantomData<fn() -> T>,
 }
 

@@ -1,12 +1,13 @@
 //! The stream that `Map::watch` returns, which follows the changes of the replicated map.
 
+use std::iter;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
 use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::map::{Change, Item, WatchId};
 
-use crate::cluster::shared::Shared;
+use crate::cluster::shared::{Shared, State};
 use crate::cluster::stream::impl_stream;
 
 /// A snapshot of a prefix and then its changes, as a [`Stream`](futures_core::Stream); see [`Map::watch`](super::Map::watch). It ends when the
@@ -25,6 +26,11 @@ impl<T> Watch<T> {
         Self { shared: Arc::clone(shared), id, convert, reports_freshness: false }
     }
 
+    pub(super) fn of_key(shared: &Arc<Shared>, key: &str, convert: fn(Item) -> T) -> Self {
+        let id = shared.lock().endpoint.map_watch_key(key);
+        Self { shared: Arc::clone(shared), id, convert, reports_freshness: false }
+    }
+
     /// Makes the stream also report [freshness](super::Map::freshness). It yields [`Change::Stale`]
     /// when the node's map may be out of date, and [`Change::Fresh`] when that is no longer the
     /// case. Rely on the accumulated state only between a `Fresh` and the next `Stale`.
@@ -34,7 +40,13 @@ impl<T> Watch<T> {
         self
     }
 
-    fn pop(&self, waker: &Waker) -> Poll<Option<Change<T>>> {
+    /// Takes all waiting changes at once. The next change wakes `waker`.
+    pub(in crate::cluster) fn drain(&self, state: &mut State, waker: &Waker) -> Vec<Change> {
+        let _pending = state.waiters.watches.wait::<()>(self.id, waker);
+        iter::from_fn(|| state.endpoint.poll_watch(self.id)).collect()
+    }
+
+    pub(super) fn pop(&self, waker: &Waker) -> Poll<Option<Change<T>>> {
         let mut state = self.shared.lock();
         if self.reports_freshness {
             self.shared.detect_pause(&mut state);

@@ -10,6 +10,7 @@ use rumormill_core::cluster::{Endpoint, ServiceError};
 use tokio::time::Instant;
 
 use super::QueryId;
+use crate::cluster::advice::Advised;
 use crate::cluster::shared::{Shared, State};
 
 /// A query in the node's fair queue. Dropping this withdraws the query, or closes it if it has just
@@ -20,7 +21,7 @@ struct Queued<'a>(&'a Shared, Ticket);
 /// is the time left. An error means that nothing was sent.
 ///
 /// Returns the result of `on_sent`, which runs under the node's lock.
-pub(super) async fn send<T, E: Clone + PartialEq + From<ServiceError>>(
+pub(super) async fn send<T, E: Advised + Clone + PartialEq + From<ServiceError>>(
     shared: &Shared,
     limit: Duration,
     is_transient: fn(&E) -> bool,
@@ -36,7 +37,7 @@ pub(super) async fn send<T, E: Clone + PartialEq + From<ServiceError>>(
                 Submitted::Queued(ticket) => Continue((ticket, state.waiters.tickets.add(ticket))),
             })
         });
-        let (queued, dequeued) = match submitting.await? {
+        let (queued, dequeued) = match submitting.await.inspect_err(|error| shared.advise(error))? {
             Break(sent) => return Ok(sent),
             Continue((ticket, dequeued)) => (Queued(shared, ticket), dequeued),
         };

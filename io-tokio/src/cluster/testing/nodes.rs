@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::Error;
+use super::{Error, NotRunning};
 use crate::cluster::waiters::BoxFuture;
 use crate::cluster::{Cluster, ClusterBuilder, MemoryNetwork};
 use crate::runtime::catch_panic;
@@ -26,9 +26,13 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 pub(super) type Start<N> =
     Box<dyn Fn(ClusterBuilder, usize) -> BoxFuture<Result<N, Error>> + Send + Sync>;
 
+/// The application's function for shutting a node down.
+pub(super) type Stop<N> = Box<dyn Fn(N) -> BoxFuture<()> + Send + Sync>;
+
 pub(super) struct Nodes<N> {
     pub(super) network: MemoryNetwork,
     start: Start<N>,
+    stop: Option<Stop<N>>,
     /// All nodes that the test has had, by index.
     all: Mutex<Vec<Node<N>>>,
     /// The index of the node in each slot.
@@ -48,10 +52,16 @@ struct Node<N> {
 
 impl<N: Clone> Nodes<N> {
     /// Gives each node an address, and starts none.
-    pub(super) fn new(network: MemoryNetwork, count: usize, start: Start<N>) -> Self {
+    pub(super) fn new(
+        network: MemoryNetwork,
+        count: usize,
+        start: Start<N>,
+        stop: Option<Stop<N>>,
+    ) -> Self {
         let nodes = Self {
             network,
             start,
+            stop,
             all: Mutex::default(),
             slots: Mutex::default(),
             next_ip: Ipv4Addr::new(10, 0, 0, 1).to_bits().into(),
@@ -147,10 +157,31 @@ impl<N: Clone> Nodes<N> {
 
     pub(super) async fn leave(&self, index: usize) {
         // The application may need its handle until its shards have moved.
-        let _handle = lock(&self.all)[index].handle.take();
+        let handle = lock(&self.all)[index].handle.take();
         lock(&self.all)[index].is_leaving = true;
-        let _stopped_already = self.network.terminate(self.address(index)).await;
+        let address = self.address(index);
+        let _stopped_already = match self.stop.as_ref().zip(handle.clone()) {
+            Some((stop, node)) => self.shut_down(address, stop, node).await,
+            None => self.network.terminate(address).await,
+        };
         lock(&self.all)[index].is_leaving = false;
+    }
+
+    /// Runs the application's shutdown within the node's process, which then exits.
+    async fn shut_down(
+        &self,
+        address: SocketAddr,
+        stop: &Stop<N>,
+        node: N,
+    ) -> Result<(), NotRunning> {
+        let process = self.network.process(address)?;
+        let stopping = async {
+            if let Err(panic) = catch_panic(async { stop(node).await }).await {
+                process.report_panic(&panic);
+            }
+        };
+        process.clone().run(stopping).await;
+        self.network.crash(address).await
     }
 
     /// Lets a node leave for good.

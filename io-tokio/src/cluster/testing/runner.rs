@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-use super::nodes::{Nodes, Start};
+use super::nodes::{Nodes, Start, Stop};
 use super::schedule::Schedule;
 use super::{Error, FaultKind};
 use crate::cluster::{ClusterBuilder, MemoryNetwork};
@@ -22,6 +22,7 @@ use crate::runtime::catch_panic;
 pub struct FaultTest<N> {
     seed: u64,
     start: Start<N>,
+    stop: Option<Stop<N>>,
     size: usize,
     kinds: Vec<FaultKind>,
     time_limit: Duration,
@@ -63,10 +64,24 @@ impl<N: Clone + Send + 'static> FaultTest<N> {
         Self {
             seed,
             start: Box::new(move |builder, index| Box::pin(start(builder, index))),
+            stop: None,
             size: 3,
             kinds: FaultKind::ALL.into(),
             time_limit: Duration::from_secs(3600),
         }
+    }
+
+    /// Stops nodes by the application's own shutdown, as on `SIGTERM`. This applies to the faults
+    /// [`Restart`](FaultKind::Restart), [`Replace`](FaultKind::Replace) and [`Scale`](FaultKind::Scale), which by
+    /// default call [`leave`](crate::Cluster::leave).
+    ///
+    /// The node's process exits when `stop` returns. If the node has not left by then, the other members see a crash.
+    /// If `stop` panics, the test fails.
+    pub fn on_stop<F>(self, stop: impl Fn(N) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        Self { stop: Some(Box::new(move |node| Box::pin(stop(node)))), ..self }
     }
 
     /// Sets the number of nodes, which must be at least 1. Default: 3.
@@ -90,12 +105,12 @@ impl<N: Clone + Send + 'static> FaultTest<N> {
     ///
     /// # Errors
     /// If a node cannot start, `test` returns an error, the time limit passes, or `test` or a
-    /// [spawned](super::spawn) task panics.
+    /// [spawned](crate::Cluster::spawn) task panics.
     pub async fn run<T>(
         self,
         test: impl AsyncFnOnce(&TestCluster<N>) -> Result<T, Error>,
     ) -> Result<T, TestFailure> {
-        let Self { seed, start, size, mut kinds, time_limit } = self;
+        let Self { seed, start, stop, size, mut kinds, time_limit } = self;
         if size == 0 {
             let cause = "the test has no nodes; pass at least 1 to `FaultTest::nodes`".into();
             return Err(TestFailure { seed, cause, schedule: Vec::new() });
@@ -104,7 +119,7 @@ impl<N: Clone + Send + 'static> FaultTest<N> {
         network.simulate_disks();
         let mut cluster = None;
         let running = async {
-            let nodes = Arc::new(Nodes::new(network.clone(), size, start));
+            let nodes = Arc::new(Nodes::new(network.clone(), size, start, stop));
             start_all(&nodes).await?;
             kinds.retain(|kind| kind.applies(size, network.has_directories()));
             let schedule = Arc::new(Schedule::new(seed, size, &kinds));

@@ -129,7 +129,7 @@ impl IntoFuture for Publish {
                 state.endpoint.publish_with(now, &topic, payload.clone(), overflow)
             });
             // The box keeps the future small for the messages that need no retry.
-            Box::pin(publishing).await
+            Box::pin(publishing).await.inspect_err(|error| cluster.shared.advise(error))
         })
     }
 }

@@ -45,7 +45,7 @@ impl Operation {
             self.log_format,
             self.log_level.clone(),
             self.usual_level(),
-            &[warnings::LOG_EVENT],
+            warnings::LOG_EVENTS,
         )
     }
 

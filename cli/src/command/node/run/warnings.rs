@@ -7,8 +7,8 @@ use rumormill_tokio::cluster::{Cluster, NotReady, Warning};
 
 use crate::command::support::output::{log_warn, printable};
 
-/// The name of the log events with which the library reports the same warnings.
-pub(super) const LOG_EVENT: &str = "Event::Warning";
+/// The names of the log events with which the library reports the same warnings, and its advice on refused calls.
+pub(super) const LOG_EVENTS: &[&str] = &["Event::Warning", "advice"];
 
 /// The library's log target for warnings.
 const TARGET: &str = "rumormill_tokio::warnings";

@@ -14,7 +14,7 @@ use crate::cluster::{Member, ServiceError};
 /// The error with which a leaving member refuses a query. Part of the wire format, like [`BUSY`].
 pub(super) const LEAVING: &str = "the member is leaving, so its handler has not run";
 
-/// The member that a call goes to. It converts from a [`Member`], an identity, an address and a string.
+/// The member that a call goes to, or that is to be forgotten. It converts from a [`Member`], an identity, an address and a string.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Callee {
@@ -40,18 +40,19 @@ pub enum CallError {
     #[error("the member has no handler of this name")]
     NoHandler,
     /// The member has too many queries in progress.
-    #[error("the member is overloaded and has refused the call; try again later")]
+    #[error("the member is overloaded and has refused the call")]
     Busy,
     /// The member is leaving the cluster.
-    #[error("the member is leaving and has refused the call; call another")]
+    #[error("the member is leaving and has refused the call")]
     Leaving,
     /// No member has served the [shard](crate::cluster::placement) within the timeout.
     ///
+    /// Check the name of the placement, that at least `min_members` members serve it, and whether they warn that a
+    /// shard fails to start.
+    ///
     /// If this node knows the cause, `Placement::problem` returns that cause. On an `Endpoint`, call
     /// [`placement_problem`](crate::cluster::Endpoint::placement_problem).
-    #[error(
-        "no member has served the shard in time, so the call has not run; check the name of the placement, that at least min_members members serve it, and whether they warn that a shard fails to start; `Placement::problem` and a warning name the cause if this node knows it"
-    )]
+    #[error("no member has served the shard in time, so the call has not run")]
     NoHolder,
     /// The handler has failed, or its reply could not be sent. The text comes from the network.
     #[error("the handler has failed: {0}")]
@@ -128,6 +129,12 @@ impl From<SocketAddr> for Callee {
 impl From<String> for Callee {
     fn from(name: String) -> Self {
         Self::Name(name)
+    }
+}
+
+impl From<&String> for Callee {
+    fn from(name: &String) -> Self {
+        Self::Name(name.clone())
     }
 }
 

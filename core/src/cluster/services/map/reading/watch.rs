@@ -1,5 +1,5 @@
 //! Watches of the replicated map. A watch first yields the existing keys with a given prefix (the
-//! *snapshot*), and then each change to keys with that prefix.
+//! *snapshot*), and then each change to keys with that prefix. A watch can also follow a single key.
 //!
 //! A watch stores no values, only the keys that have changed since they were last read. A slow
 //! reader therefore skips intermediate values. A watch tracks at most the keys that exist now, plus
@@ -57,8 +57,31 @@ pub(crate) struct Watches {
     stale: Option<Stale>,
 }
 
+/// The keys that a watch follows.
+pub(crate) enum Keys {
+    Prefix(String),
+    Exactly(String),
+}
+
+impl Keys {
+    fn contains(&self, key: &str) -> bool {
+        match self {
+            Self::Prefix(prefix) => key.starts_with(prefix),
+            Self::Exactly(only) => key == only,
+        }
+    }
+
+    /// The first of these keys that exists, and is greater than `after`.
+    fn first(&self, reader: Reader<'_>, after: &str) -> Option<Item> {
+        match self {
+            Self::Prefix(prefix) => reader.list(prefix, after).next(),
+            Self::Exactly(only) => reader.get(only).filter(|item| item.key() > after),
+        }
+    }
+}
+
 struct Watch {
-    prefix: String,
+    keys: Keys,
     /// During the snapshot, the last key that the watch has yielded.
     cursor: Option<String>,
     /// The changed keys, each with its position in `turns`, and whether the watch last saw it with
@@ -94,7 +117,7 @@ impl Watches {
     pub(crate) fn on_change(&mut self, key: &str, was_visible: bool, is_visible: bool) {
         let has_passed = |watch: &Watch| watch.cursor.as_deref().is_none_or(|cursor| key <= cursor);
         for (id, watch) in
-            self.all.iter_mut().filter(|(_, it)| key.starts_with(&it.prefix) && has_passed(it))
+            self.all.iter_mut().filter(|(_, it)| it.keys.contains(key) && has_passed(it))
         {
             match watch.changed.get(key) {
                 // The key came and went before the watch saw it, so there is nothing to report.
@@ -113,13 +136,13 @@ impl Watches {
         }
     }
 
-    pub(crate) fn add(&mut self, prefix: &str) -> WatchId {
+    pub(crate) fn add(&mut self, keys: Keys) -> WatchId {
         let (changed, turns) = Default::default();
         self.next += 1;
         self.readable.insert(WatchId(self.next));
         self.all.insert(
             WatchId(self.next),
-            Watch { prefix: prefix.into(), cursor: Some("".into()), changed, turns, marks: None },
+            Watch { keys, cursor: Some("".into()), changed, turns, marks: None },
         );
         WatchId(self.next)
     }
@@ -165,7 +188,7 @@ impl Watches {
             return Some(verdict.map_or_else(Change::Stale, |()| Change::Fresh));
         }
         if let Some(cursor) = &watch.cursor {
-            let item = reader.list(&watch.prefix, cursor).next();
+            let item = watch.keys.first(reader, cursor);
             watch.cursor = item.as_ref().map(|item| item.key().into());
             return Some(item.map_or(Change::EndOfSnapshot, Change::Put));
         }

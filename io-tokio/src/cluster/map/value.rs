@@ -1,0 +1,98 @@
+//! One typed value of the map.
+
+use std::fmt;
+use std::mem;
+use std::sync::Arc;
+use std::task::{Poll, Waker, ready};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{Change, DecodeError, Map, PendingWrite, TypedItem, TypedMap, Watch};
+use crate::cluster::shared::Shared;
+use crate::cluster::stream::impl_stream;
+
+/// One key of a [`Map`], whose value is a `T` as JSON; see [`Map::value`]. Like the map, this handle keeps the node
+/// running.
+pub struct Value<T> {
+    map: TypedMap<T>,
+    key: String,
+}
+
+/// The latest value of one key, as a [`Stream`](futures_core::Stream); see [`Value::watch`]. The stream ends when
+/// the node has stopped, and does not keep the node running.
+#[must_use = "a watch does nothing unless it is read"]
+pub struct ValueWatch<T> {
+    shared: Arc<Shared>,
+    changes: Watch<TypedItem<T>>,
+    has_yielded: bool,
+}
+
+impl Map {
+    /// A handle to one key, whose value is of this type, as JSON.
+    #[must_use]
+    pub fn value<T>(&self, key: impl Into<String>) -> Value<T> {
+        Value { map: self.typed(), key: key.into() }
+    }
+}
+
+impl<T> Value<T> {
+    /// As [`Map::delete`].
+    pub fn delete(&self) -> PendingWrite {
+        self.map.delete(&self.key)
+    }
+}
+
+impl<T: Serialize> Value<T> {
+    /// As [`Map::put`].
+    pub fn set(&self, value: &T) -> PendingWrite {
+        self.map.put(&self.key, value)
+    }
+}
+
+impl<T: DeserializeOwned> Value<T> {
+    /// As [`Map::get`].
+    ///
+    /// # Errors
+    /// If the value is of another type.
+    pub fn get(&self) -> Result<Option<T>, DecodeError> {
+        self.map.get(&self.key)
+    }
+
+    /// Yields the result of [`get`](Self::get) at once, and again after each change of exactly this key. A slow
+    /// reader skips to the latest value, and blocks no write.
+    pub fn watch(&self) -> ValueWatch<T> {
+        let shared = Arc::clone(&self.map.map.cluster.shared);
+        let changes = Watch::of_key(&shared, &self.key, TypedItem::from);
+        ValueWatch { shared, changes, has_yielded: false }
+    }
+}
+
+impl<T> ValueWatch<T> {
+    fn pop(&mut self, waker: &Waker) -> Poll<Option<Result<Option<T>, DecodeError>>> {
+        while let Some(change) = ready!(self.changes.pop(waker)) {
+            let is_first = !mem::replace(&mut self.has_yielded, true);
+            match change {
+                Change::Put(item) => return Poll::Ready(Some(item.value.map(Some))),
+                Change::Delete(_) => return Poll::Ready(Some(Ok(None))),
+                Change::EndOfSnapshot if is_first => return Poll::Ready(Some(Ok(None))),
+                _ => {}
+            }
+        }
+        Poll::Ready(None)
+    }
+}
+
+impl_stream!(ValueWatch<T>, Result<Option<T>, DecodeError>, "value", try_next);
+
+impl<T> Clone for Value<T> {
+    fn clone(&self) -> Self {
+        Self { map: self.map.clone(), key: self.key.clone() }
+    }
+}
+
+impl<T> fmt::Debug for Value<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Value").field("map", &self.map).field("key", &self.key).finish()
+    }
+}
