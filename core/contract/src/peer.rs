@@ -18,6 +18,10 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 pub trait Peer:
     Copy + Ord + Hash + fmt::Debug + Serialize + DeserializeOwned + Send + Sync + 'static
 {
+    /// Whether one identity can [supersede](Self::supersedes) another. If not, a view need not be
+    /// searched for an earlier epoch of each sender.
+    const HAS_EPOCHS: bool = true;
+
     /// Whether `self` has the same address as `earlier` and a later epoch. Any known epoch
     /// supersedes a contact.
     ///
@@ -30,7 +34,6 @@ pub trait Peer:
     /// single forged datagram could then remove a peer from every view.
     ///
     /// Identities without an address, such as integers, never supersede each other.
-    // A view searches its peers with this for each message. Only inlining removes that search for integers.
     #[inline]
     fn supersedes(&self, earlier: &Self) -> bool {
         let _ = earlier;
@@ -84,10 +87,21 @@ pub trait Peer:
     }
 }
 
-impl Peer for u8 {}
-impl Peer for u16 {}
-impl Peer for u32 {}
-impl Peer for u64 {}
+impl Peer for u8 {
+    const HAS_EPOCHS: bool = false;
+}
+
+impl Peer for u16 {
+    const HAS_EPOCHS: bool = false;
+}
+
+impl Peer for u32 {
+    const HAS_EPOCHS: bool = false;
+}
+
+impl Peer for u64 {
+    const HAS_EPOCHS: bool = false;
+}
 
 /// Distinguishes the runs of a node at one address. Every restart has a greater epoch.
 ///

@@ -353,6 +353,17 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
         self.out.arm(timer, delay);
     }
 
+    /// Like [`set_timer`](Self::set_timer), with a uniformly random delay from `min` to `max`, both
+    /// included. The delay is `min` if `max` is not greater.
+    ///
+    /// Prefer this to a delay from [`random`](Self::random), for each of whose outcomes the model
+    /// checker takes a branch. In [`on_start`](Protocol::on_start), the jitter shortens the drawn delay.
+    #[doc(alias("jitter", "backoff"))]
+    pub fn set_timer_between(&mut self, min: Ticks, max: Ticks, timer: X::Timer) {
+        let delay = if min < max { self.random.duration(min, max) } else { min };
+        self.set_timer(delay, timer);
+    }
+
     /// `timer` no longer fires, unless it is set again.
     pub fn cancel_timer(&mut self, timer: X::Timer) {
         self.out.disarm(timer);

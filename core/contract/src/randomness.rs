@@ -12,6 +12,8 @@ use arrayvec::ArrayVec;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
+use crate::Ticks;
+
 /// The maximum fanout: the number of peers that one draw can select.
 ///
 /// This is enough for very large clusters. With a fanout of `ln N + c`, a broadcast reaches all `N`
@@ -34,6 +36,19 @@ pub trait Randomness {
 
     /// True with the probability `bias`, which is neither 0 nor 1.
     fn coin(&mut self, bias: Bias) -> bool;
+
+    /// The duration of a timer, uniformly from `min..=max`; `min` is less than `max`.
+    ///
+    /// A handler never learns this outcome. The model checker therefore overrides the method, and
+    /// needs no branch for each duration.
+    fn duration(&mut self, min: Ticks, max: Ticks) -> Ticks {
+        Ticks(min.0 + self.below(durations_between(min, max)))
+    }
+}
+
+/// The number of outcomes of [`Randomness::duration`]. The widest range loses its last tick.
+fn durations_between(min: Ticks, max: Ticks) -> u32 {
+    (max.0 - min.0).saturating_add(1)
 }
 
 /// A rational probability in lowest terms.
@@ -282,6 +297,13 @@ impl Randomness for Recorder<'_> {
         let got = self.source.coin(bias);
         self.draws.push(Draw::Coin { bias, got });
         got
+    }
+
+    fn duration(&mut self, min: Ticks, max: Ticks) -> Ticks {
+        let duration = self.source.duration(min, max);
+        let outcomes = durations_between(min, max);
+        self.draws.push(Draw::Below { outcomes, got: duration.0 - min.0 });
+        duration
     }
 }
 

@@ -51,6 +51,9 @@ impl PeerIndex {
     /// Finds a peer with the same address as `peer` but a different epoch, and returns its
     /// position. `peers` is the indexed list.
     pub fn other_life<P: Peer>(&self, peers: &[P], peer: &P) -> Option<usize> {
+        if !P::HAS_EPOCHS {
+            return None;
+        }
         let Some(hint) = peer.place_hint() else {
             let is_other = |known: &P| peer.supersedes(known) || known.supersedes(peer);
             return peers.iter().position(is_other);
