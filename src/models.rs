@@ -15,13 +15,15 @@
 //! - `stress`, with the feature of that name, runs real nodes on a simulated, faulty network.
 
 pub use rumormill_engine::diagram::sequence_diagram;
+pub use rumormill_engine::watch::Step;
 pub use rumormill_engine::{ModelPeer, Weight};
 pub use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState, linearizability};
 
 /// The settings and the results of a [`ClusterCheck`].
 pub mod check {
     pub use rumormill_models::check::{
-        CheckError, Counterexample, Delays, Incomplete, Probabilities, Summary, Timings, Topology,
+        CheckError, Counterexample, Delays, Incomplete, Load, Probabilities, Summary, Timings,
+        Topology,
     };
 }
 

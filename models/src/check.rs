@@ -23,6 +23,7 @@ mod settling;
 mod silence;
 mod simulate;
 pub(crate) mod start;
+mod steps;
 #[cfg(feature = "stress")]
 mod stress;
 mod summary;
@@ -42,7 +43,7 @@ pub use incomplete::Incomplete;
 pub use report::{CheckError, Counterexample};
 pub use rumormill_engine::world::transitions::assumptions::Delays;
 pub use summary::Summary;
-pub use timings::Timings;
+pub use timings::{Load, Timings};
 pub use topology::Topology;
 
 pub use page::{DIAGRAM_LEGEND, STYLE};
@@ -51,6 +52,7 @@ use calls::{Calls, LINEARIZABLE};
 use rounds::Rounds;
 use rumormill_engine::explore::{Limits, PropertyKind};
 use rumormill_engine::property::title;
+use rumormill_engine::watch::Watch;
 use rumormill_engine::world::hosted::Hosting;
 use rumormill_engine::world::nodes::orders::{Order, Orders, Treatment};
 use rumormill_engine::world::transitions::assumptions::Assumptions;
@@ -115,6 +117,9 @@ pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
     start: Start<X>,
     requests: Vec<(u8, X::Request)>,
     properties: Vec<ClusterProperty<P, X>>,
+    /// The observers, and the predicates of the step properties. Each step property is also an invariant in
+    /// `properties`, which holds until a step has violated the predicate.
+    watch: Watch<P, X>,
     bounds: Vec<NodePredicate<X>>,
     /// Whether runs go on outside the bounds, where only the failure detector's mistakes end.
     passes_bounds: bool,
@@ -166,6 +171,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             start: Start::new(initial),
             requests: Vec::new(),
             properties: Vec::new(),
+            watch: Watch::default(),
             bounds: Vec::new(),
             passes_bounds: false,
             calls: Calls::default(),
@@ -388,8 +394,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// For `explore`: the maximum number of states, and the maximum memory. The exploration stops
-    /// at the first violated invariant, even if `Limits::first_refutation` is false.
+    /// For `explore`: the maximum number of states, and the maximum memory. The exploration always stops
+    /// at the first violated invariant. With `Limits::first_refutation`, a refuted liveness property is not
+    /// tried again under stronger assumptions, which saves time if a program only needs the verdict.
     pub fn limits(mut self, limits: Limits) -> Self {
         self.limits = limits;
         self
@@ -436,13 +443,15 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     ///
     /// A `sometimes` property counts only while all nodes run. Otherwise a single running node
     /// would satisfy a property such as "all nodes agree". The other kinds count as true while no
-    /// node runs.
+    /// node runs. A step property needs no guard, since it stays violated when its node stops.
     fn guarded_properties(&self) -> impl Iterator<Item = ClusterProperty<P, X>> {
         let nodes = usize::from(self.hosting.nodes);
         self.properties.iter().map(move |property| {
             let ClusterProperty { kind, holds, .. } = self.watched(property);
+            let is_of_steps = self.watch.property_names().any(|name| name == property.name);
             let holds = Arc::new(move |cluster: &ClusterState<'_, P, X>| match kind {
                 PropertyKind::Sometimes => cluster.nodes.len() == nodes && holds(cluster),
+                PropertyKind::Always if is_of_steps => holds(cluster),
                 _ => cluster.nodes.is_empty() || holds(cluster),
             });
             ClusterProperty { holds, ..property.clone() }
@@ -504,6 +513,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             requests: self.requests.len() - self.calls.operations.len(),
             calls: self.calls.operations.len(),
             recovers: self.start.recovers(),
+            forgets_at_restart: self.watch.property_names().next().is_some()
+                && self.hosting.restarts > 0
+                && self.start.codec.is_none(),
             hosting: self.hosting,
             covered,
             ignored: Ignored::default(),

@@ -12,6 +12,7 @@ use rumormill_engine::ModelPeer;
 use rumormill_engine::lists::permutations;
 use rumormill_engine::property::{Property, PropertyKind, title};
 use rumormill_engine::simulate::Graph;
+use rumormill_engine::watch::{Finding, Memory, Observed};
 use rumormill_engine::world::{Application, Snapshot};
 
 /// The most combinations of the views' orders with which a predicate is tried.
@@ -101,6 +102,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, 
             ClusterState {
                 nodes,
                 views: Some(at.alive().map(|local| local.node.neighborhood.peers()).collect()),
+                memories: Vec::new(),
+                findings: Vec::new(),
                 requests: at.requests().collect(),
                 answers: Vec::new(),
                 waiting_calls: 0,
@@ -114,6 +117,10 @@ pub struct ClusterState<'a, P: Peer, X: Protocol<P>> {
     pub(crate) nodes: Vec<(P, &'a X)>,
     /// The view of each of `nodes`; `None` if a member list keeps the views.
     pub(crate) views: Option<Vec<&'a [P]>>,
+    /// The memory of each of `nodes`. The list may be empty if the check has no observer.
+    pub(crate) memories: Vec<&'a Memory>,
+    /// What the steps of all nodes have violated, including the nodes that do not run.
+    pub(crate) findings: Vec<&'a Finding>,
     pub(crate) requests: Vec<&'a X::Request>,
     pub(crate) answers: Vec<&'a X::Notice>,
     pub(crate) waiting_calls: usize,
@@ -134,6 +141,19 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     pub fn agree_on<T: PartialEq>(&self, part: impl FnMut(&'a X) -> T) -> bool {
         let mut parts = self.states().map(part);
         parts.next().is_none_or(|first| parts.all(|other| other == first))
+    }
+
+    /// The [observer](crate::ClusterCheck::observe) of type `T` of each running node, in the order of
+    /// [`nodes`](Self::nodes).
+    ///
+    /// # Panics
+    /// If the check has no such observer. The check then fails with that reason.
+    pub fn observed<T: Observed>(&self) -> impl Iterator<Item = &'a T> + Clone {
+        assert!(
+            self.memories.len() == self.nodes.len(),
+            "the check has no observer; add one with `observe`"
+        );
+        self.memories.iter().map(|memory| memory.get())
     }
 
     /// The configured requests that have been made so far, in no particular order. A request stays
@@ -209,6 +229,8 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
         let mut other = ClusterState {
             nodes: self.nodes.clone(),
             views: None,
+            memories: self.memories.clone(),
+            findings: self.findings.clone(),
             requests: self.requests.clone(),
             answers: self.answers.clone(),
             waiting_calls: self.waiting_calls,

@@ -19,7 +19,7 @@ pub(crate) fn tick_in_round(duration: Ticks, round: Ticks) -> u32 {
 }
 
 /// Draws the round in which a timer with jitter fires, and cuts its duration off at the end of that round.
-pub(crate) fn draw_round(duration: Ticks, round: Ticks, random: &mut dyn Randomness) -> Ticks {
+pub(crate) fn draw_jitter(duration: Ticks, round: Ticks, random: &mut dyn Randomness) -> Ticks {
     let earlier_rounds = rounds_of(duration, round) - 1;
     if earlier_rounds == 0 {
         return duration;
@@ -29,6 +29,78 @@ pub(crate) fn draw_round(duration: Ticks, round: Ticks, random: &mut dyn Randomn
         return duration;
     }
     Ticks((1 + random.below(earlier_rounds)) * round.0)
+}
+
+/// The durations that one setting of a timer can have. Each is equally likely.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(crate) struct Span {
+    pub(crate) shortest: Ticks,
+    pub(crate) longest: Ticks,
+}
+
+impl Span {
+    pub(crate) fn exactly(duration: Ticks) -> Self {
+        Self { shortest: duration, longest: duration }
+    }
+
+    pub(crate) fn overlaps(self, other: Self) -> bool {
+        self.shortest <= other.longest && other.shortest <= self.longest
+    }
+
+    /// Draws one duration, with a branch for each.
+    pub(crate) fn draw(self, random: &mut dyn Randomness) -> Ticks {
+        match self.outcomes() {
+            1 => self.shortest,
+            outcomes => Ticks(self.shortest.0 + random.below(outcomes)),
+        }
+    }
+
+    /// Draws the round in which the timer fires, and returns the durations that end in that round.
+    pub(crate) fn draw_round(self, round: Ticks, random: &mut dyn Randomness) -> Self {
+        let first = rounds_of(self.shortest, round);
+        let last = rounds_of(self.longest, round);
+        if first == last {
+            return self;
+        }
+        let (in_first, later) = self.split_after(Ticks(first * round.0));
+        if in_first.share_of(self).happens(random) {
+            return in_first;
+        }
+        let in_last = Self { shortest: Ticks((last - 1) * round.0 + 1), ..later };
+        if in_last.share_of(later).happens(random) {
+            return in_last;
+        }
+        let drawn = Self { shortest: Ticks(first + 1), longest: Ticks(last - 1) }.draw(random).0;
+        Self { shortest: Ticks((drawn - 1) * round.0 + 1), longest: Ticks(drawn * round.0) }
+    }
+
+    /// Draws whether the duration is zero, and returns the durations that remain.
+    pub(crate) fn draw_zero(self, random: &mut dyn Randomness) -> Self {
+        if self.shortest.0 > 0 || self.longest.0 == 0 {
+            return self;
+        }
+        let (zero, others) = self.split_after(Ticks(0));
+        if zero.share_of(self).happens(random) { zero } else { others }
+    }
+
+    /// The ticks at which the timer can be due, counted from the beginning of its one round.
+    pub(crate) fn in_round(self, round: Ticks) -> Self {
+        let [shortest, longest] =
+            [self.shortest, self.longest].map(|it| Ticks(tick_in_round(it, round)));
+        Self { shortest, longest }
+    }
+
+    fn split_after(self, tick: Ticks) -> (Self, Self) {
+        (Self { longest: tick, ..self }, Self { shortest: Ticks(tick.0 + 1), ..self })
+    }
+
+    fn share_of(self, whole: Self) -> Bias {
+        Bias::new(self.outcomes(), whole.outcomes()).expect("it is a part of the whole")
+    }
+
+    fn outcomes(self) -> u32 {
+        self.longest.0 - self.shortest.0 + 1
+    }
 }
 
 /// The shortest and the longest duration of each timer, and which timers have fired.

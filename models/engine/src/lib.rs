@@ -11,6 +11,7 @@ pub mod experiments;
 mod exploration;
 pub mod markup;
 mod simulation;
+pub mod watch;
 
 pub use exploration::{
     diagram, draws, erased, exact, explore, lists, progress, property, random, space, stateright,

@@ -46,8 +46,8 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
-    /// Removes a counterexample's advice to assume more, if a short search shows that the property fails even with
-    /// all assumptions. The advice also goes if the check cannot have them.
+    /// Removes the advice to assume more from an invariant's counterexample, if a short search shows that the
+    /// invariant fails even with all assumptions. The advice also goes if the check cannot have them.
     pub(super) fn review_advice(&self, mut error: CheckError) -> CheckError {
         let property = error.property();
         let CheckError::Violated(run) = &mut error else { return error };

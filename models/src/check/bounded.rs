@@ -37,6 +37,8 @@ struct Passed<X: Protocol<ModelPeer>> {
     explored: Exploration,
     in_flight: usize,
     has_dropped: bool,
+    /// Whether a limit has kept the bound from being raised further.
+    is_cut_short: bool,
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
@@ -83,7 +85,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             let in_flight = raised(passed.in_flight).unwrap_or(MAX_RAISED_IN_FLIGHT);
             let in_flight = in_flight.min(self.useful_bound(unbounded));
             match self.passing_graph(unbounded, in_flight, Limits { states, ..self.limits }) {
-                Err(error) if error.is_at_limit() => break,
+                Err(error) if error.is_at_limit() => {
+                    return Ok(Passed { is_cut_short: true, ..passed });
+                }
                 wider => passed = wider?,
             }
         }
@@ -126,7 +130,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
                 Self::require_no_starvation(&world, &explored)?;
             }
             let Some(verdict) = first_refuted(&explored) else {
-                return Ok(Passed { world, explored, in_flight, has_dropped });
+                return Ok(Passed { world, explored, in_flight, has_dropped, is_cut_short: false });
             };
             if self.is_undecided(&world, last_state(&explored, verdict)?) {
                 return Err(CheckError::History(HistoryError::Undecided));
@@ -218,7 +222,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
 
     /// Summarises the graph, and cross-checks it if the user has asked for that.
     fn conclude(&self, passed: Passed<X>) -> Result<(Bounded, u64), CheckError> {
-        let Passed { world, explored, in_flight, has_dropped } = passed;
+        let Passed { world, explored, in_flight, has_dropped, is_cut_short } = passed;
         let (messages, others) = explored.verdicts.split_last().expect("a complete exploration");
         let unwitnessed = || others.iter().enumerate().filter(|(_, it)| !it.holds);
         let mut bounded = Bounded {
@@ -226,6 +230,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             states: explored.graph.states(),
             has_messages: messages.holds,
             has_dropped,
+            is_cut_short,
             prefixes: Prefixes::Bounded,
             postponed: BTreeSet::new(),
             silent_after_drops: BTreeSet::new(),

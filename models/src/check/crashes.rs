@@ -1,10 +1,10 @@
-//! Crashes in [`ClusterCheck::simulate`], and the share of the live nodes that a run reaches.
+//! Crashes in [`ClusterCheck::simulate`], their detection, and the share of the live nodes that a run reaches.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use rumormill_contract::{Bias, Peer, Protocol};
+use rumormill_contract::{Bias, MAX_MEMBERS, Peer, Protocol};
 use rumormill_engine::simulate::{part, seeded, some_of};
 
 use super::{CheckError, ClusterCheck, NodePredicate, within};
@@ -24,17 +24,30 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// before the requests. The victims are drawn from the nodes that get no request, and their number is rounded down.
     /// `simulate` refuses a size at which a share above 0 would crash no node.
     ///
-    /// Crashed nodes stay in the others' views. The predicate sees only the live nodes, and is not evaluated
-    /// before that round. `exact` refuses this setting. The other tools have [`restarts`](Self::restarts) instead.
+    /// Crashed nodes stay in the others' views, unless the check has a [`detection_delay`](Self::detection_delay).
+    /// The predicate sees only the live nodes, and is not evaluated before that round. `exact` refuses this
+    /// setting. The other tools have [`restarts`](Self::restarts) instead.
     #[doc(alias("failures", "reliability"))]
     pub fn crashes(mut self, share: Bias, round: u32) -> Self {
         self.rounds.crashes = Some(Crashes { share, round });
         self
     }
 
+    /// For `simulate`: reports the [`crashes`](Self::crashes) this many rounds after they happen. When that round
+    /// begins, each live node loses its crashed neighbours, and gets a [`Down`](rumormill_contract::Change::Down) for each, in
+    /// a random order. If a node adds a crashed peer later, the next round reports that peer again.
+    ///
+    /// Without a [`topology`](Self::topology), each node then needs a member list of its own, which limits a
+    /// simulation to 5,001 nodes.
+    #[doc(alias("failure_detector", "down"))]
+    pub fn detection_delay(mut self, rounds: u32) -> Self {
+        self.rounds.detection_delay = Some(rounds);
+        self
+    }
+
     /// For `simulate`: also [reports](super::Timings::final_share) the share of the live nodes that satisfy this
     /// predicate at the end of a run. A run ends when it reaches its goal, comes to rest, or has had
-    /// [`max_rounds`](Self::max_rounds). A later call replaces the predicate.
+    /// [`max_rounds`](Self::max_rounds). Only [`load_during`](Self::load_during) prolongs it. A later call replaces the predicate.
     #[doc(alias("reach", "coverage"))]
     pub fn final_share(
         mut self,
@@ -56,6 +69,28 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
             part(share, nodes) as usize,
             least..=most,
         )
+    }
+
+    /// Fails if there are no crashes to detect, if their reports come too late, or if the views are too large.
+    pub(super) fn validate_detection(&self, nodes: u32) -> Result<(), CheckError> {
+        let Some(delay) = self.rounds.detection_delay else { return Ok(()) };
+        let Some(Crashes { round, .. }) = self.rounds.crashes else {
+            let reason = "the check has no `crashes` to detect";
+            return Err(CheckError::Unsupported { setting: "detection_delay", reason });
+        };
+        let rounds_left = self.rounds.limit.saturating_sub(round);
+        within("`detection_delay`", delay as usize, 0..=rounds_left as usize)?;
+        if self.overlay.is_none() {
+            let setting = "with a `detection_delay` and no `topology`, the number of nodes";
+            within(setting, nodes as usize, 2..=MAX_MEMBERS as usize + 1)?;
+        }
+        Ok(())
+    }
+
+    /// Whether crashed neighbours are reported when this round begins.
+    pub(super) fn detects_in(&self, round: u32) -> bool {
+        let detection = self.rounds.crashes.zip(self.rounds.detection_delay);
+        detection.is_some_and(|(crashes, delay)| round >= crashes.round + delay)
     }
 
     /// The nodes that crash when this round begins.

@@ -1,4 +1,4 @@
-//! [`ClusterCheck::exact`]: the exact distribution of the rounds until a predicate holds.
+//! [`ClusterCheck::exact`]: the exact distribution of the rounds until a predicate holds, and the expected messages.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -6,6 +6,7 @@ use std::fmt;
 use num_rational::BigRational;
 use num_traits::{One, Zero};
 use rumormill_contract::Protocol;
+use rumormill_engine::draws::DrawError;
 use rumormill_engine::durations::{Durations, rounds_of};
 use rumormill_engine::exact::{Answer, Effort, Exact, Reward};
 use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
@@ -61,6 +62,8 @@ struct Distribution {
     within: Vec<Answer>,
     ever: Answer,
     mean: Answer,
+    /// The expected number of messages.
+    messages: Answer,
     timers: Durations<String>,
     /// The number of states of the model.
     states: usize,
@@ -96,11 +99,22 @@ impl Probabilities {
     pub fn expected_rounds(&self) -> &Answer {
         &self.distribution.mean
     }
+
+    /// The expected number of messages that all nodes send, up to the end of the round in which the predicate
+    /// first holds. A message counts once for each destination, even if it is lost.
+    ///
+    /// A run in which the predicate never holds counts with all its messages. The answer is infinite if
+    /// such a run can send for ever.
+    #[must_use]
+    #[doc(alias("cost", "load"))]
+    pub fn expected_messages(&self) -> &Answer {
+        &self.distribution.messages
+    }
 }
 
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Computes the probability that the named property's predicate holds within up to `rounds`
-    /// rounds, and the expected number of rounds until it first holds.
+    /// rounds, and the expected numbers of rounds and of messages until it first holds.
     ///
     /// The nodes start together, know each other unless the check has a [`topology`](Self::topology), and
     /// get all requests at once. They then run in
@@ -125,7 +139,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///
     /// # Errors
     /// - No property has this name, the property is an invariant, or a setting is invalid.
-    /// - The check has [`crashes`](Self::crashes).
+    /// - The check has [`crashes`](Self::crashes) or a [`duplicate_rate`](Self::duplicate_rate).
     /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
     /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
     /// - A timer waits for over 1,000 rounds, or the waiting needs over a million states.
@@ -248,15 +262,16 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             at.in_flight().next().is_some()
                 && at.locals().flat_map(|it| &it.timers).any(|it| it.is_due())
         };
-        let mut first_states =
-            explored.graph.first().iter().map(|(state, _)| explored.graph.state(*state));
-        let has_early_timers =
-            !hosting.assumptions.timers_wait() && first_states.any(|it| world.look(it, has_race));
+        let first = explored.graph.first().iter();
+        let first = first.map(|(state, weight)| (weight, explored.graph.state(*state)));
+        let has_early_timers = !hosting.assumptions.timers_wait()
+            && first.clone().any(|(_, state)| world.look(state, has_race));
         let exact = Exact::new(&explored.graph, 1, effort);
         Ok(Distribution {
             within: exact.within_rounds(rounds).into_iter().map(|it| it.uniform).collect(),
             ever: exact.probability().uniform,
             mean: exact.expected(Reward::Rounds).uniform,
+            messages: exact.expected_messages(&mean_in_flight(&world, first)),
             timers,
             states: explored.graph.states() as usize,
             first_rounds,
@@ -318,7 +333,13 @@ fn is_too_large(error: &CheckError) -> bool {
         CheckError::TooManyStates
             | CheckError::RoundTooLarge
             | CheckError::LongTimer { .. }
-            | CheckError::Explore(ExploreError::World(WorldError::Probability))
+            | CheckError::Explore(ExploreError::World(
+                WorldError::Probability
+                    | WorldError::Draws {
+                        error: DrawError::TooManyBranches | DrawError::TooFine,
+                        ..
+                    }
+            ))
     )
 }
 
@@ -328,15 +349,16 @@ fn without_rounds<X: Protocol<ModelPeer>>(
     rounds: usize,
 ) -> Result<Distribution, ExploreError> {
     let first = world.first_states()?;
-    let outcomes = first.choices().flat_map(|it| first.outcomes(it));
-    let weight: Weight = outcomes.filter(|it| world.stops_at(it.1)).map(|it| it.0).sum();
-    let ever = Answer::Exact(BigRational::new((*weight.numer()).into(), (*weight.denom()).into()));
+    let outcomes = || first.choices().flat_map(|it| first.outcomes(it));
+    let weight: Weight = outcomes().filter(|it| world.stops_at(it.1)).map(|it| it.0).sum();
+    let ever = Answer::Exact(fraction(&weight));
     let mean =
         if weight == Weight::ONE { Answer::Exact(BigRational::zero()) } else { Answer::Infinite };
     Ok(Distribution {
         within: vec![ever.clone(); rounds + 1],
         ever,
         mean,
+        messages: Answer::Exact(mean_in_flight(world, outcomes())),
         timers: Durations::default(),
         states: first.states().count(),
         first_rounds: 1,
@@ -344,9 +366,23 @@ fn without_rounds<X: Protocol<ModelPeer>>(
     })
 }
 
+/// The mean number of messages in flight in these states. No message is lost or delivered before the first round,
+/// so the initial states hold all messages of the start and of the requests.
+fn mean_in_flight<'a, X: Protocol<ModelPeer>>(
+    world: &HostedWorld<X>,
+    states: impl Iterator<Item = (&'a Weight, &'a [u8])>,
+) -> BigRational {
+    let in_flight = |state| world.look(state, |at| at.in_flight().count() as u128);
+    states.map(|(weight, state)| fraction(weight) * fraction(&in_flight(state).into())).sum()
+}
+
+fn fraction(weight: &Weight) -> BigRational {
+    BigRational::new((*weight.numer()).into(), (*weight.denom()).into())
+}
+
 impl fmt::Display for Probabilities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Distribution { within, ever, mean, timers, .. } = &self.distribution;
+        let Distribution { within, ever, mean, messages, timers, .. } = &self.distribution;
         self.conditions.warn(f, timers)?;
         writeln!(f, "rounds until `{}`, among {} nodes", self.property, self.nodes)?;
         writeln!(f, "  expected: {}", readable(mean))?;
@@ -354,6 +390,7 @@ impl fmt::Display for Probabilities {
             writeln!(f, "  P(within {}): {}", count(rounds, "round"), readable(probability))?;
         }
         writeln!(f, "  P(ever): {}", readable(ever))?;
+        writeln!(f, "  expected messages: {}", readable(messages))?;
         self.conditions.write_conditions(f, self.assumptions)?;
         write!(f, "{}", self.ignored)?;
         if self.distribution.has_early_timers {

@@ -67,6 +67,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///   that other events keep postponing, the summary names that timer.
     /// - A message that is sent infinitely often eventually arrives.
     ///
+    /// A counterexample to a liveness property ends with the state in which the nodes are stuck. The checker then
+    /// tries that property under stronger assumptions, such as random scheduling or no loss, with 20,000 states for
+    /// each search. The error names an assumption under which the property passes, or says which tries have failed,
+    /// and which are undecided. To skip the tries, set `first_refutation` in the [`limits`](Self::limits).
+    ///
     /// The search also calls handlers speculatively, with messages that could not really arrive in
     /// that state. A handler must terminate on such input, but may panic. These panics do not fail
     /// the check, and the process's panic hook is wrapped to hide them.
@@ -80,7 +85,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     pub fn explore(&self) -> Result<Summary, CheckError> {
         let ignored = self.admit(Engine::Explore)?;
         let result = self.explore_view_orders(self.model_settings()?);
-        Ok(Summary { ignored, ..result.map_err(|error| self.review_advice(error))? })
+        let advised = result.map_err(|error| self.advise_on_liveness(self.review_advice(error)));
+        Ok(Summary { ignored, ..advised? })
     }
 
     /// Like [`explore`](Self::explore), for one treatment of the orders.

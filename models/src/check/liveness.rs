@@ -4,6 +4,9 @@
 //! messages in flight. With an empty network, each combination is a further *start* for the bounded
 //! search. See [`Convergence`] for the searches themselves.
 
+mod advice;
+mod premise;
+
 use rumormill_contract::Protocol;
 use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::{
@@ -173,9 +176,9 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let property = &self.properties[run.property - FIRST_OWN];
         let states = Vec::from_iter(run.states.iter().map(Vec::as_slice));
         let back_to = if let Ending::Cycle(index) = run.ending { Some(index) } else { None };
-        let evidence = match run.ending {
+        let evidence = match &run.ending {
             Ending::Rest | Ending::Cycle(_) => Evidence::FairCounterexample,
-            Ending::Trap => Evidence::Trap,
+            Ending::Trap(future) => Evidence::Trap(future),
         };
         let listing = world.engine().listing_through(&states, back_to, evidence)?;
         let report = Report::of_violation(property.title(), listing);

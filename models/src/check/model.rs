@@ -12,11 +12,14 @@ use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::PropertyKind::{Always, Sometimes};
 use rumormill_engine::explore::{ExploreError, MAX_PROPERTIES, Property, Report};
 use rumormill_engine::property::title;
+use rumormill_engine::watch::Memory;
 use rumormill_engine::world::hosted::{
     Call, Caller, Cast, Failure, HostedNode, Hosting, Input, MAX_CALLS, MAX_NODES, MAX_RESTARTS,
     Violation,
 };
-use rumormill_engine::world::{Evidence, ExecutionError, MAX_BUDGET, Predicate, Snapshot, World};
+use rumormill_engine::world::{
+    Evidence, ExecutionError, Local, MAX_BUDGET, Predicate, Snapshot, World,
+};
 
 use super::calls::LINEARIZABLE;
 use super::histories::Histories;
@@ -92,7 +95,11 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         Ok(Cast {
             first_views: first_views.transpose()?,
             requests,
-            caller: Caller(self.calls.answered),
+            caller: Caller {
+                answered: self.calls.answered,
+                watch: self.watch.clone(),
+                has_disks: self.start.codec.is_some(),
+            },
             orders: self.orders_for(hosting),
         })
     }
@@ -226,7 +233,13 @@ fn running<'a, X: Protocol<ModelPeer>>(
 fn running_nodes<'a, X: Protocol<ModelPeer>>(
     at: &'a HostedState<'_, X>,
 ) -> impl Iterator<Item = &'a Node<ModelPeer, HostedNode<X>>> {
-    at.alive().map(|it| &it.node).filter(|it| it.protocol.misbehavior.is_none())
+    running_locals(at).map(|it| &it.node)
+}
+
+fn running_locals<'a, X: Protocol<ModelPeer>>(
+    at: &'a HostedState<'_, X>,
+) -> impl Iterator<Item = &'a Local<HostedNode<X>, Memory>> {
+    at.alive().filter(|it| it.node.protocol.misbehavior.is_none())
 }
 
 /// The state as the user's predicates see it.
@@ -236,9 +249,12 @@ pub(super) fn cluster<'a, X: Protocol<ModelPeer>>(
     let request =
         |input: &'a Input<X>| if let Input::Request(it) = input { Some(it) } else { None };
     let is_overlay = at.locals().any(|it| it.node.protocol.is_in_overlay());
+    let memories = running_locals(at).map(|it| &it.application);
     ClusterState {
         nodes: running(at).collect(),
         views: is_overlay.then(|| running_nodes(at).map(|it| it.neighborhood.peers()).collect()),
+        memories: memories.filter(|it| it.has_observers()).collect(),
+        findings: at.locals().flat_map(|it| it.application.findings()).collect(),
         requests: at.requests().filter_map(request).collect(),
         answers: made_calls(at).filter_map(|it| it.answer.as_ref()).collect(),
         waiting_calls: made_calls(at).filter(|it| it.is_waiting).count(),

@@ -25,7 +25,8 @@ impl CheckError {
     /// This error as an HTML page that needs no other files.
     ///
     /// For a [counterexample](Self::Violated), the page has a sequence diagram, the steps, and what
-    /// each step changed in its node. If the check has a topology, the page also draws the views after
+    /// each step changed in its node. For a liveness property, it also has the stuck state, and the assumption
+    /// under which the property passes. If the check has a topology, the page also draws the views after
     /// each step. For any other error, the page has the error's text.
     #[must_use]
     pub fn html(&self) -> String {
@@ -49,13 +50,13 @@ fn page(title: &str, body: &str) -> String {
 }
 
 fn counterexample(run: &Counterexample) -> String {
-    let Listing { lines, changes, views, states, notes, races } = &run.report.listing;
+    let Listing { lines, changes, views, stuck, states, notes, races } = &run.report.listing;
     let steps: String =
         lines.iter().zip(changes).map(|(line, changes)| step(line, changes)).collect();
     let ending = elements("p", &lines[changes.len()..]);
     let diagram = &run.diagram;
     let views = overlays(views);
-    let states = section("Final states", states);
+    let states = section(stuck.unwrap_or("Final states"), states);
     let notes =
         section("Notes", &Vec::from_iter(notes.iter().chain(races).cloned().chain(run.notes())));
     format!(

@@ -1,6 +1,7 @@
 //! The conditions under which `exact` and `simulate` count the rounds until a predicate holds.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rumormill_contract::{Bias, Peer, Protocol, Ticks};
@@ -17,12 +18,26 @@ use crate::ClusterProperty;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Rounds {
     pub(super) loss: Bias,
+    pub(super) duplicates: Bias,
     pub(super) timing: Timing,
+    /// The most by which a message exceeds the latency of unsynchronised clocks.
+    pub(super) spread: Ticks,
     /// The length of a round in lockstep, if timers wait for their round.
     pub(super) length: Option<Ticks>,
     /// The number of rounds after which a run is abandoned.
     pub(super) limit: u32,
     pub(super) crashes: Option<Crashes>,
+    /// The rounds from the crashes to their reports, if they are reported.
+    pub(super) detection_delay: Option<u32>,
+    /// The rounds whose load is counted, unless that is the whole run.
+    pub(super) measured: Option<Stretch>,
+}
+
+/// The rounds from `first` to `last`, both included.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Stretch {
+    pub(super) first: u32,
+    pub(super) last: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,10 +50,14 @@ impl Default for Rounds {
     fn default() -> Self {
         Self {
             loss: Bias::NEVER,
+            duplicates: Bias::NEVER,
             timing: Timing::Lockstep,
+            spread: Ticks(0),
             length: None,
             limit: 1000,
             crashes: None,
+            detection_delay: None,
+            measured: None,
         }
     }
 }
@@ -48,6 +67,16 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// of the others. The default is 0.
     pub fn loss_rate(mut self, probability: Bias) -> Self {
         self.rounds.loss = probability;
+        self
+    }
+
+    /// For `simulate`: the probability that a message which is not lost arrives twice. The default is 0.
+    /// `exact` refuses this setting.
+    ///
+    /// In lockstep, both copies arrive in the same round. To let a copy arrive late, add a
+    /// [`latency_spread`](Self::latency_spread).
+    pub fn duplicate_rate(mut self, probability: Bias) -> Self {
+        self.rounds.duplicates = probability;
         self
     }
 
@@ -64,6 +93,29 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// then lasts for `period`, and each message takes `latency`. Both must be at least one tick.
     pub fn unsynchronised(mut self, period: Ticks, latency: Ticks) -> Self {
         self.rounds.timing = Timing::Unsynchronised { period, latency };
+        self
+    }
+
+    /// For `simulate` with [`unsynchronised`](Self::unsynchronised) clocks: adds a uniformly random time of up to
+    /// `spread` to the latency of each message. The default is 0.
+    ///
+    /// Messages can then overtake each other. On [`ordered_links`](Self::ordered_links), a message waits for the
+    /// earlier ones instead.
+    #[doc(alias("jitter", "reordering"))]
+    pub fn latency_spread(mut self, spread: Ticks) -> Self {
+        self.rounds.spread = spread;
+        self
+    }
+
+    /// For `simulate`: counts the [load](super::Timings::load) only in these rounds, which are numbered from 1. Use it
+    /// to measure a steady state. By default, the load is counted until the predicate holds.
+    ///
+    /// A run then lasts at least until the last of these rounds, even if its predicate holds earlier. That round
+    /// must be within [`max_rounds`](Self::max_rounds).
+    #[doc(alias("cost", "warm_up", "steady_state"))]
+    pub fn load_during(mut self, rounds: RangeInclusive<u32>) -> Self {
+        let (first, last) = rounds.into_inner();
+        self.rounds.measured = Some(Stretch { first, last });
         self
     }
 
@@ -133,7 +185,17 @@ impl Rounds {
             (Timing::Lockstep, None) => "lockstep rounds".into(),
             (Timing::Lockstep, Some(length)) => format!("lockstep rounds of {}", ticks(length)),
             (Timing::Unsynchronised { period, latency }, _) => {
-                let [period, latency] = [period, latency].map(ticks);
+                let latency = match self.spread {
+                    Ticks(0) => ticks(latency),
+                    Ticks(spread) => {
+                        format!(
+                            "{} to {} ticks",
+                            latency.0,
+                            u64::from(latency.0) + u64::from(spread)
+                        )
+                    }
+                };
+                let period = ticks(period);
                 format!("unsynchronised clocks, rounds of {period}, a latency of {latency}")
             }
         }
@@ -144,10 +206,17 @@ impl Rounds {
             0 => "no loss".into(),
             lost => format!("independent loss of {lost}/{}", self.loss.denominator()),
         };
-        match self.crashes {
-            Some(crashes) => format!("{loss}, {crashes}"),
-            None => loss,
+        let mut faults = vec![loss];
+        if self.duplicates != Bias::NEVER {
+            faults.push(format!("independent duplication of {:?}", self.duplicates));
         }
+        if let Some(crashes) = self.crashes {
+            faults.push(crashes.to_string());
+            faults.extend(
+                self.detection_delay.map(|it| format!("detected after {}", count(it, "round"))),
+            );
+        }
+        faults.join(", ")
     }
 
     /// Writes the lines that say what an answer rests on.
@@ -158,7 +227,8 @@ impl Rounds {
     ) -> fmt::Result {
         writeln!(f, "  scheduler: {}", self.describe_timing())?;
         writeln!(f, "  with: all requests at the start, {}", self.describe_faults())?;
-        write!(f, "  without: a cold start, false suspicions, duplicates, restarts")?;
+        let duplicates = if self.duplicates == Bias::NEVER { " duplicates," } else { "" };
+        write!(f, "  without: a cold start, false suspicions,{duplicates} restarts")?;
         assumptions.lines().try_for_each(|line| write!(f, "\n{line}"))
     }
 }

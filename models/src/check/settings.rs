@@ -7,7 +7,7 @@ mod tests;
 use std::fmt;
 
 use Handling::{Absent, Honours, Ignores, Refuses, Unreachable};
-use rumormill_contract::{Bias, Peer, Protocol};
+use rumormill_contract::{Bias, Peer, Protocol, Ticks};
 use rumormill_engine::explore::Limits;
 use rumormill_engine::world::hosted::Hosting;
 
@@ -77,6 +77,8 @@ const OF_FAULTS: [Handling; 8] =
     [Honours, Honours, Honours, Honours, Absent, Absent, Absent, Ignores];
 const OF_RESTARTS: [Handling; 8] =
     [Honours, Honours, Honours, Honours, Absent, Absent, Absent, Honours];
+const OF_SIMULATIONS: [Handling; 8] =
+    [Ignores, Ignores, Ignores, Ignores, Ignores, Honours, Honours, Ignores];
 const OF_STRESS: [Handling; 8] = [
     Unreachable,
     Unreachable,
@@ -126,16 +128,21 @@ const TABLE: &[Row] = &[
         [Honours, Ignores, Ignores, Ignores, Ignores, Ignores, Ignores, Ignores]),
     row("loss_rate", |it| it.rounds.loss != Bias::NEVER,
         [Ignores, Ignores, Ignores, Ignores, Honours, Honours, Honours, Ignores]),
+    row("duplicate_rate", |it| it.rounds.duplicates != Bias::NEVER,
+        [Ignores, Ignores, Ignores, Ignores, ONLY_LOSS, Honours, Honours, Ignores]),
     row("round_length", |it| it.rounds.length.is_some(),
         [Ignores, Ignores, Ignores, Ignores, Honours, Honours, Ignores, Ignores]),
     row("unsynchronised", |it| it.rounds.timing != Timing::Lockstep,
         [Ignores, Ignores, Ignores, Ignores, Ignores, Unreachable, Honours, Ignores]),
+    row("latency_spread", |it| it.rounds.spread != Ticks(0),
+        [Ignores, Ignores, Ignores, Ignores, Ignores, Ignores, Honours, Ignores]),
     row("max_rounds", |it| it.rounds.limit != Rounds::default().limit,
         [Honours, Ignores, Ignores, Ignores, Ignores, Honours, Honours, Ignores]),
     row("crashes", |it| it.rounds.crashes.is_some(),
         [Ignores, Ignores, Ignores, Ignores, ONLY_LOSS, Honours, Honours, Ignores]),
-    row("final_share", |it| it.has_final_share,
-        [Ignores, Ignores, Ignores, Ignores, Ignores, Honours, Honours, Ignores]),
+    row("detection_delay", |it| it.rounds.detection_delay.is_some(), OF_SIMULATIONS),
+    row("load_during", |it| it.rounds.measured.is_some(), OF_SIMULATIONS),
+    row("final_share", |it| it.has_final_share, OF_SIMULATIONS),
     silent("settle_within", OF_STRESS),
     silent("observe_for", OF_STRESS),
 ];

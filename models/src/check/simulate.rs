@@ -1,4 +1,4 @@
-//! [`ClusterCheck::simulate`]: measures the rounds until a predicate holds, in large clusters.
+//! [`ClusterCheck::simulate`]: measures the rounds until a predicate holds, and the load on the nodes, in large clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -11,12 +11,14 @@ use rumormill_engine::durations::Durations;
 use rumormill_engine::experiments::in_parallel;
 use rumormill_engine::progress::ProgressPrinter;
 use rumormill_engine::simulate::{
-    Clock, Distribution, Graph, Loss, Moment, Observer, PER_TICK, Pace, Setting, Simulation, Ties,
+    Clock, Distribution, Graph, Latency, Loss, Moment, Observer, PER_TICK, Pace, Setting,
+    Simulation, Tally, Ties,
 };
 use rumormill_engine::world::transitions::assumptions::Assumptions;
 
-use super::rounds::{Timing, catching};
+use super::rounds::{Stretch, Timing, catching};
 use super::settings::Engine;
+use super::timings::meter::{Meter, Traffic};
 use super::topology::complete_views;
 use super::{CheckError, ClusterCheck, Delays, Timings, within};
 use crate::{ClusterProperty, ClusterState};
@@ -32,8 +34,9 @@ const EVENTS_PER_PAIR: u64 = 8;
 const MESSAGE_OVERHEAD: usize = 32;
 
 impl<X: Protocol<u32>> ClusterCheck<u32, X> {
-    /// Measures the rounds until the named property's predicate first holds. Makes one run for each
-    /// number of nodes and each seed, on all processors. A confidence interval needs 30 seeds.
+    /// Measures the rounds until the named property's predicate first holds, and the [load](Timings::load) on the
+    /// nodes. Makes one run for each number of nodes and each seed, on all processors. A confidence interval needs
+    /// 30 seeds.
     ///
     /// The conditions are those of [`exact`](Self::exact), unless you ask for
     /// [`unsynchronised`](Self::unsynchronised) clocks. The predicate is evaluated after the requests,
@@ -45,9 +48,10 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
     /// list, and the printed result says so.
     ///
     /// To ask how far a message gets despite failures, see [`crashes`](Self::crashes) and
-    /// [`final_share`](Self::final_share).
+    /// [`final_share`](Self::final_share). The other faults are a [`loss_rate`](Self::loss_rate), a
+    /// [`duplicate_rate`](Self::duplicate_rate) and a [`latency_spread`](Self::latency_spread).
     ///
-    /// For thousands of nodes, compile the calling crate with `opt-level` 2 or more.
+    /// For large simulations, compile the calling crate with `opt-level` 2 or more.
     ///
     /// # Errors
     /// - No property has this name, there are no sizes or no seeds, or a setting is invalid.
@@ -101,6 +105,12 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         if let Timing::Unsynchronised { period, latency } = self.rounds.timing {
             within("the period", period.0 as usize, 1..=MAX_SPAN)?;
             within("the latency", latency.0 as usize, 1..=MAX_SPAN)?;
+            within("`latency_spread`", self.rounds.spread.0 as usize, 0..=MAX_SPAN)?;
+        }
+        if let Some(Stretch { first, last }) = self.rounds.measured {
+            let [first, last, limit] = [first, last, self.rounds.limit].map(|it| it as usize);
+            within("the last round of `load_during`, which `max_rounds` limits,", last, 1..=limit)?;
+            within("the first round of `load_during`", first, 1..=last)?;
         }
         for &nodes in sizes {
             within("the number of nodes", nodes as usize, 2..=MAX_NODES)?;
@@ -111,6 +121,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
                 return Err(CheckError::TooManyNodes);
             }
             self.validate_crashes(nodes)?;
+            self.validate_detection(nodes)?;
         }
         Ok(())
     }
@@ -150,10 +161,11 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         nodes: u32,
         seed: u64,
     ) -> Result<Run, CheckError> {
-        let mut caller = Caller::<X> {
+        let mut recorder = Recorder::<X> {
             answered: self.calls.answered,
             waiting: BTreeSet::new(),
             answers: Vec::new(),
+            meter: Meter::new(nodes, self.rounds.measured),
         };
         let setting = self.setting(nodes, seed)?;
         let durations = (setting.clock == Clock::Lockstep).then(Durations::default);
@@ -164,9 +176,10 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             ties: Ties::Drawn { ordered_links },
             timers_wait: delays == Delays::Short,
         };
-        let mut simulation =
-            Simulation::paced(setting, pace, seed, &mut caller).expect("the setting is validated");
-        let rounds = self.count_rounds(goal, seed, &mut simulation, &mut caller)?;
+        let watch = self.watch.observers_only();
+        let mut simulation = Simulation::paced(setting, pace, watch, seed, &mut recorder)
+            .expect("the setting is validated");
+        let rounds = self.count_rounds(goal, seed, &mut simulation, &mut recorder)?;
         let in_degrees = self.overlay.as_ref().map(|_| Graph::of(simulation.group()).in_degree());
         let mut timers = Durations::default();
         if let Some(durations) = simulation.durations() {
@@ -179,6 +192,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         });
         Ok(Run {
             rounds,
+            traffic: recorder.meter.finish(live),
             share,
             in_degrees,
             timers,
@@ -186,67 +200,100 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         })
     }
 
-    /// The first round after which the predicate holds, if there is one.
+    /// Plays a run to its end. Returns the first round after which the predicate held, if there is one.
     fn count_rounds(
         &self,
         goal: &ClusterProperty<u32, X>,
         seed: u64,
         simulation: &mut Simulation<X>,
-        caller: &mut Caller<X>,
+        recorder: &mut Recorder<X>,
     ) -> Result<Option<u32>, CheckError> {
-        let crash = |round, simulation: &mut Simulation<X>, caller: &mut Caller<X>| {
+        let crash = |round, simulation: &mut Simulation<X>, recorder: &mut Recorder<X>| {
             for node in self.victims(round, simulation.group().born(), seed) {
-                simulation.stop(node, caller);
+                simulation.stop(node, recorder);
             }
         };
-        self.handle_until(0, simulation, caller)?;
-        crash(0, simulation, caller);
-        let mut requests = Vec::new();
-        for (index, (node, request)) in self.requests.iter().enumerate() {
-            let node = u32::from(*node);
-            if self.calls.operations.contains_key(&index) {
-                caller.waiting.insert((node, index as u64));
-            } else {
-                requests.push(request);
-            }
-            let has_room = simulation.group().node(node).is_some_and(|it| it.has_room(request));
-            if !has_room || !simulation.request(node, request.clone(), caller) {
-                return Err(CheckError::NoRoomAtStart(index));
-            }
-        }
+        self.handle_until(0, simulation, recorder)?;
+        crash(0, simulation, recorder);
+        self.report_crashes(0, simulation, recorder)?;
+        let requests = self.make_requests(simulation, recorder)?;
+        let last_measured = self.rounds.measured.map_or(0, |it| it.last);
+        let mut reached = None;
         let mut evaluated_at = None;
         for round in 0..=self.rounds.limit {
             if round > 0 {
-                crash(round, simulation, caller);
-                self.run_round(round, simulation, caller)?;
+                crash(round, simulation, recorder);
+                recorder.meter.begin_round(round, simulation.group().alive());
+                self.run_round(round, simulation, recorder)?;
             }
             if self.rounds.crashes.is_some_and(|crashes| round < crashes.round) {
                 continue;
             }
-            // A round without events costs no evaluation, which would visit every node.
-            let events = simulation.tally().messages + simulation.tally().timers;
-            if evaluated_at.replace(events) == Some(events) {
-                if simulation.is_at_rest() {
-                    break;
-                }
-                continue;
+            // A round without steps costs no evaluation, which would visit every node.
+            let steps = simulation.tally().steps();
+            let has_changed = evaluated_at.replace(steps) != Some(steps);
+            if reached.is_none() && has_changed && self.holds(goal, &requests, simulation, recorder)
+            {
+                reached = Some(round);
             }
-            let nodes = || simulation.group().nodes();
-            let cluster = ClusterState {
-                nodes: nodes().map(|it| (it.me(), &it.protocol)).collect(),
-                views: self
-                    .overlay
-                    .as_ref()
-                    .map(|_| nodes().map(|it| it.neighborhood.peers()).collect()),
-                requests: requests.clone(),
-                answers: caller.answers.iter().collect(),
-                waiting_calls: caller.waiting.len(),
-            };
-            if (goal.holds)(&cluster) {
-                return Ok(Some(round));
+            if round >= last_measured && (reached.is_some() || self.is_at_rest(simulation)) {
+                break;
             }
         }
-        Ok(None)
+        Ok(reached)
+    }
+
+    /// Makes all requests and calls. Returns the requests that are no calls.
+    fn make_requests(
+        &self,
+        simulation: &mut Simulation<X>,
+        recorder: &mut Recorder<X>,
+    ) -> Result<Vec<&X::Request>, CheckError> {
+        let mut requests = Vec::new();
+        for (index, (node, request)) in self.requests.iter().enumerate() {
+            let node = u32::from(*node);
+            if self.calls.operations.contains_key(&index) {
+                recorder.waiting.insert((node, index as u64));
+            } else {
+                requests.push(request);
+            }
+            let has_room = simulation.group().node(node).is_some_and(|it| it.has_room(request));
+            if !has_room || !simulation.request(node, request.clone(), recorder) {
+                return Err(CheckError::NoRoomAtStart(index));
+            }
+        }
+        Ok(requests)
+    }
+
+    /// Whether the predicate holds now.
+    fn holds(
+        &self,
+        goal: &ClusterProperty<u32, X>,
+        requests: &[&X::Request],
+        simulation: &Simulation<X>,
+        recorder: &Recorder<X>,
+    ) -> bool {
+        let nodes = || simulation.group().nodes();
+        let cluster = ClusterState {
+            nodes: nodes().map(|it| (it.me(), &it.protocol)).collect(),
+            views: self
+                .overlay
+                .as_ref()
+                .map(|_| nodes().map(|it| it.neighborhood.peers()).collect()),
+            requests: requests.to_vec(),
+            answers: recorder.answers.iter().collect(),
+            waiting_calls: recorder.waiting.len(),
+            memories: nodes().map_while(|it| simulation.memory(it.me())).collect(),
+            findings: Vec::new(),
+        };
+        (goal.holds)(&cluster)
+    }
+
+    /// Whether no node will take another step.
+    fn is_at_rest(&self, simulation: &Simulation<X>) -> bool {
+        let awaits_reports =
+            || self.rounds.detection_delay.is_some() && simulation.has_unreported_crashes();
+        simulation.is_at_rest() && !awaits_reports()
     }
 
     fn setting(&self, nodes: u32, seed: u64) -> Result<Setting<X>, CheckError> {
@@ -259,10 +306,16 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         let mut setting = match self.rounds.timing {
             Timing::Lockstep => Setting::new(nodes, Clock::Lockstep, PER_TICK, 0),
             Timing::Unsynchronised { period, latency } => {
-                let [period, latency] = [period, latency].map(|it| u64::from(it.0) * PER_TICK);
-                Setting::new(nodes, Clock::Unsynchronised, period, latency)
+                let [period, least, spread] =
+                    [period, latency, self.rounds.spread].map(|it| u64::from(it.0) * PER_TICK);
+                let mut setting = Setting::new(nodes, Clock::Unsynchronised, period, least);
+                if spread > 0 {
+                    setting.network.latency = Latency::Uniform { least, most: least + spread };
+                }
+                setting
             }
         };
+        setting.duplicates = self.rounds.duplicates;
         setting.network.loss = Loss::Independent(self.rounds.loss);
         Ok(setting)
     }
@@ -271,11 +324,15 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         &self,
         round: u32,
         simulation: &mut Simulation<X>,
-        caller: &mut Caller<X>,
+        recorder: &mut Recorder<X>,
     ) -> Result<(), CheckError> {
         if let Timing::Unsynchronised { period, .. } = self.rounds.timing {
             let end = u64::from(round) * u64::from(period.0) * PER_TICK;
-            return self.handle_until(end, simulation, caller);
+            self.report_crashes(round, simulation, recorder)?;
+            self.handle_until(end, simulation, recorder)?;
+            // No event is left, but the clock must reach the moment of the next round's reports.
+            simulation.run_until(end, recorder);
+            return Ok(());
         }
         let limit = max_events(simulation.group().born()).min(self.max_in_flight());
         let mut messages = 0;
@@ -284,8 +341,31 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             messages += 1;
             messages > limit
         };
-        simulation.cycle(&mut is_lost, caller);
+        simulation.cycle_with(
+            |simulation, observer| self.report_crashes(round, simulation, observer),
+            &mut is_lost,
+            recorder,
+        )?;
         if messages > limit { Err(CheckError::RoundTooLarge) } else { Ok(()) }
+    }
+
+    /// Tells each node of its crashed neighbours, if they are detected by this round.
+    fn report_crashes(
+        &self,
+        round: u32,
+        simulation: &mut Simulation<X>,
+        observer: &mut dyn Observer<X>,
+    ) -> Result<(), CheckError> {
+        if !self.detects_in(round) {
+            return Ok(());
+        }
+        for node in 0..simulation.group().born() {
+            simulation.report_crashes(node, observer);
+            if in_flight(simulation.tally()) > self.max_in_flight() {
+                return Err(CheckError::TooManyEvents);
+            }
+        }
+        Ok(())
     }
 
     /// Handles the queued events up to the time `end`. The limit on events applies to each tick,
@@ -294,7 +374,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
         &self,
         end: u64,
         simulation: &mut Simulation<X>,
-        caller: &mut Caller<X>,
+        recorder: &mut Recorder<X>,
     ) -> Result<(), CheckError> {
         let limit = max_events(simulation.group().born());
         let max_in_flight = self.max_in_flight();
@@ -304,11 +384,9 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
             let now = simulation.now() / PER_TICK;
             events = if now == tick { events + 1 } else { 1 };
             tick = now;
-            let tally = simulation.tally();
-            let finished = tally.messages + tally.lost + tally.fell_flat;
-            events <= limit && tally.sent <= finished + max_in_flight
+            events <= limit && in_flight(simulation.tally()) <= max_in_flight
         };
-        let has_ended = simulation.handle_while(end, caller, is_within_limits);
+        let has_ended = simulation.handle_while(end, recorder, is_within_limits);
         if has_ended { Ok(()) } else { Err(CheckError::TooManyEvents) }
     }
 
@@ -322,6 +400,7 @@ impl<X: Protocol<u32>> ClusterCheck<u32, X> {
 pub(super) struct Run {
     /// The first round after which the predicate held, if there is one.
     pub(super) rounds: Option<u32>,
+    pub(super) traffic: Traffic,
     /// The share of the live nodes that satisfy the counted predicate at the end, if the check has one.
     pub(super) share: Option<Bias>,
     /// The in-degrees at the end, if the check has a topology.
@@ -336,15 +415,24 @@ fn max_events(nodes: u32) -> u64 {
     nodes * (EVENTS_PER_NODE + nodes * EVENTS_PER_PAIR)
 }
 
-/// Collects the answers to the check's calls.
-struct Caller<X: Protocol<u32>> {
+fn in_flight(tally: &Tally) -> u64 {
+    tally.sent + tally.duplicated - (tally.messages + tally.lost + tally.fell_flat)
+}
+
+/// Collects the answers to the check's calls, and counts what the nodes send.
+struct Recorder<X: Protocol<u32>> {
     answered: fn(&X::Notice) -> Option<CallId>,
     /// The node and the id of each call without an answer.
     waiting: BTreeSet<(u32, u64)>,
     answers: Vec<X::Notice>,
+    meter: Meter,
 }
 
-impl<X: Protocol<u32>> Observer<X> for Caller<X> {
+impl<X: Protocol<u32>> Observer<X> for Recorder<X> {
+    fn on_multicast(&mut self, _: &Moment<'_, X>, from: u32, to: &[u32], message: &X::Message) {
+        self.meter.count(from, to.len(), message);
+    }
+
     fn on_notice(&mut self, _: &Moment<'_, X>, node: u32, notice: &X::Notice) {
         if (self.answered)(notice).is_some_and(|CallId(id)| self.waiting.remove(&(node, id))) {
             self.answers.push(notice.clone());

@@ -30,7 +30,7 @@ impl<X> Start<X> {
     /// A durable protocol recovers the stored part of `last`, unless its disk is lost. That part is
     /// encoded and decoded, as on a real node. If this panics, the model reports a failure to
     /// recover.
-    pub(super) fn state(&self, node: u8, last: Option<&X>) -> X {
+    pub(crate) fn state(&self, node: u8, last: Option<&X>) -> X {
         let mut state = (self.initial)(node.into());
         if let (Some(codec), Some(last), false) = (&self.codec, last, self.disk_loss) {
             codec.transfer(last, &mut state).expect("its state cannot be stored");

@@ -58,6 +58,7 @@ impl<X: Protocol<SocketPeer>> ClusterCheck<SocketPeer, X> {
             start: self.start.clone(),
             requests: self.requests.clone(),
             properties: self.guarded_properties().collect(),
+            watch: self.watch.clone(),
             calls: self.calls.clone(),
         }))?;
         if self.requests.is_empty() && self.properties.iter().all(|it| it.kind != Sometimes) {

@@ -15,6 +15,8 @@ use rumormill_engine::world::nodes::orders::Order;
 
 const POSTPONED: &str =
     "which other events can keep postponing; use `stress` to test it with real durations";
+const FORGETS_AT_RESTART: &str = "without `durable`, a restarted node is a new peer, \
+    and `every_step` does not compare it with the crashed one";
 
 /// The summary of a successful check. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -41,6 +43,8 @@ pub struct Summary {
     pub(super) requests: usize,
     pub(super) calls: usize,
     pub(super) recovers: bool,
+    /// Whether the check has step properties, and nodes that restart without a disk.
+    pub(super) forgets_at_restart: bool,
     pub(super) hosting: Hosting,
     pub(super) covered: Covered,
     pub(super) ignored: Ignored,
@@ -76,6 +80,8 @@ pub(super) struct Bounded {
     pub(super) has_messages: bool,
     /// Whether the bound has dropped a message in any state.
     pub(super) has_dropped: bool,
+    /// Whether a limit has kept the default bound from being raised further.
+    pub(super) is_cut_short: bool,
     /// The `sometimes` properties that never hold under this bound.
     pub(super) never_held: Vec<&'static str>,
     pub(super) prefixes: Prefixes,
@@ -346,7 +352,11 @@ impl fmt::Display for Summary {
                 write_list(f, "not checked", &self.unchecked)?;
             }
         }
-        write!(f, "{}", self.ignored)
+        self.ignored.fmt(f)?;
+        if self.forgets_at_restart {
+            write!(f, "\n  note: {FORGETS_AT_RESTART}")?;
+        }
+        Ok(())
     }
 }
 

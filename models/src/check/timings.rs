@@ -1,5 +1,8 @@
 //! The results of [`ClusterCheck::simulate`](super::ClusterCheck::simulate), as text, CSV and a plot.
 
+mod load;
+pub(super) mod meter;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -15,8 +18,10 @@ use super::rounds::{EARLY_FIRST_TIMERS, Rounds};
 use super::settings::Ignored;
 use super::simulate::Run;
 use super::topology::MAX_SHUFFLED_NODES;
+pub use load::Load;
+use meter::Traffic;
 
-/// How many rounds each simulated run took until a predicate first held. Print it with `{}`.
+/// How many rounds each simulated run took until a predicate first held, and what its nodes sent. Print it with `{}`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timings {
     property: &'static str,
@@ -28,6 +33,8 @@ pub struct Timings {
     shares: BTreeMap<u32, BTreeMap<u64, Bias>>,
     /// The rounds, by number of nodes and by seed; `None` if the predicate never held.
     runs: BTreeMap<u32, BTreeMap<u64, Option<u32>>>,
+    /// What the nodes have sent, by number of nodes and by seed.
+    traffic: BTreeMap<u32, BTreeMap<u64, Traffic>>,
     in_degrees: BTreeMap<u32, Distribution>,
     timers: Durations<String>,
     has_early_timers: bool,
@@ -49,6 +56,7 @@ impl Timings {
             counted,
             shares: BTreeMap::new(),
             runs: BTreeMap::new(),
+            traffic: BTreeMap::new(),
             in_degrees: BTreeMap::new(),
             timers: Durations::default(),
             has_early_timers: false,
@@ -58,6 +66,7 @@ impl Timings {
 
     pub(super) fn add(&mut self, nodes: u32, seed: u64, run: Run) {
         self.runs.entry(nodes).or_default().insert(seed, run.rounds);
+        self.traffic.entry(nodes).or_default().insert(seed, run.traffic);
         if let Some(share) = run.share {
             self.shares.entry(nodes).or_default().insert(seed, share);
         }
@@ -110,15 +119,20 @@ impl Timings {
     /// A row for each run, with the columns `nodes`, `seed` and `rounds`. That cell is empty if
     /// the predicate never held. A check with a [`final_share`](super::ClusterCheck::final_share) adds the
     /// column `share`.
+    ///
+    /// A column for each field of the [load](Self::load) follows. If there are several kinds of messages, these
+    /// columns are repeated for each kind, under names such as `Push.sends`.
     #[must_use]
     pub fn csv(&self) -> String {
+        let parts = self.parts();
         let heading = if self.counted.is_some() { ",share" } else { "" };
-        let mut table = format!("nodes,seed,rounds{heading}\n");
+        let mut table = format!("nodes,seed,rounds{heading}{}\n", load::headings(&parts));
         for (nodes, runs) in &self.runs {
             for (seed, rounds) in runs {
                 let rounds = rounds.map(|it| it.to_string()).unwrap_or_default();
                 let share = self.shares.get(nodes).map(|it| format!(",{}", decimal(it[seed])));
-                table += &format!("{nodes},{seed},{rounds}{}\n", share.unwrap_or_default());
+                let load = load::cells(&self.traffic[nodes][seed], &parts);
+                table += &format!("{nodes},{seed},{rounds}{}{load}\n", share.unwrap_or_default());
             }
         }
         table
@@ -128,16 +142,26 @@ impl Timings {
     /// [`Plot::svg`] draws it.
     #[must_use]
     pub fn plot(&self) -> Plot {
-        let points = self.runs.keys().filter_map(|&nodes| {
-            let summary = self.rounds(nodes)?.summary;
-            let (low, high) = summary.interval.unwrap_or((summary.mean, summary.mean));
-            Some(DataPoint { x: nodes.into(), middle: summary.mean, low, high })
-        });
         let mut title = format!("Rounds until “{}” (mean, and its 95 % interval)", self.property);
         if self.unfinished() > 0 {
             title +=
                 &format!(", without {} in which it never held", count(self.unfinished(), "run"));
         }
+        let series = self.series(self.property, |nodes| self.rounds(nodes));
+        self.against_nodes(title, Axis::linear("rounds", "").including([0.0]), vec![series])
+    }
+
+    /// The mean and the confidence interval of a measure, for each number of nodes that has one.
+    fn series(&self, name: &str, measure: impl Fn(u32) -> Option<CheckedSummary>) -> Series {
+        let points = self.runs.keys().filter_map(|&nodes| {
+            let summary = measure(nodes)?.summary;
+            let (low, high) = summary.interval.unwrap_or((summary.mean, summary.mean));
+            Some(DataPoint { x: nodes.into(), middle: summary.mean, low, high })
+        });
+        Series { name: name.into(), shape: Shape::Marks(points.collect()) }
+    }
+
+    fn against_nodes(&self, title: String, y: Axis, series: Vec<Series>) -> Plot {
         let sizes = self.runs.keys().map(|it| f64::from(*it));
         Plot {
             title,
@@ -147,11 +171,8 @@ impl Timings {
                 self.conditions.describe_faults()
             ),
             x: Axis::linear("nodes", "").scaled(Scale::Logarithmic).including(sizes),
-            y: Axis::linear("rounds", "").including([0.0]),
-            series: vec![Series {
-                name: self.property.into(),
-                shape: Shape::Marks(points.collect()),
-            }],
+            y,
+            series,
         }
     }
 
@@ -207,6 +228,7 @@ impl fmt::Display for Timings {
             )?;
         }
         self.write_shares(f)?;
+        self.write_load(f)?;
         self.conditions.write_conditions(f, self.assumptions)?;
         write!(f, "{}", self.ignored)?;
         if self.has_early_timers {

@@ -26,6 +26,7 @@ mod conformance;
 #[cfg(test)]
 mod differential;
 mod disks;
+mod journal;
 mod monitor;
 mod report;
 mod step_log;
@@ -44,6 +45,7 @@ pub(crate) use target::Typed;
 
 use report::Activity;
 use rumormill_engine::property::PropertyKind;
+use rumormill_engine::watch::Watch;
 use step_log::StepLog;
 use target::{Claim, Target};
 
@@ -160,7 +162,8 @@ impl StressCheck {
     ) -> Result<Summary, Failure> {
         let (requests, properties) = (Vec::from_iter(requests), Vec::from_iter(properties));
         let start = Start::new(move |_| protocol.clone());
-        self.run_target(&Typed { start, requests, properties, calls: Calls::default() })
+        let watch = Watch::default();
+        self.run_target(&Typed { start, requests, properties, watch, calls: Calls::default() })
     }
 
     pub(crate) fn run_target(&self, target: &dyn Target) -> Result<Summary, Failure> {

@@ -20,9 +20,11 @@ mod pages;
 mod paxos;
 mod push;
 mod random_protocols;
+mod ranges;
 mod rounds;
 mod scheduling;
 mod silence;
+mod steps;
 mod tables;
 mod unbounded;
 

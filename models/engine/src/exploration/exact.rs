@@ -198,6 +198,24 @@ impl<'a> Exact<'a> {
         })
     }
 
+    /// The expected number of messages until the goal under the uniform scheduler, plus the `earlier` ones that
+    /// led to the initial states. A run that misses the goal counts with all its messages. So the answer is
+    /// infinite only if such a run can send for ever.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expected_messages(&self, earlier: &BigRational) -> Answer {
+        fn total<V: Number>(problem: &Problem<'_>, earlier: &V) -> Option<V> {
+            let mut total = problem.expected::<V>(Strategy::Uniform, Reward::Messages)?;
+            total.add_product(&V::of(&Weight::ONE), earlier);
+            Some(total)
+        }
+        let problem = self.problem.ending_when_free(Reward::Messages);
+        if !problem.is_certain(Strategy::Uniform) {
+            return Answer::Infinite;
+        }
+        self.answer(|| total(&problem, earlier), || total(&problem, &Interval::around(earlier)))
+    }
+
     /// The probability that the goal is reached within 0, 1, … `most` rounds.
     #[must_use]
     pub fn within_rounds(&self, most: usize) -> Vec<Extremes> {

@@ -6,14 +6,14 @@
 //!
 //! - The [`Clock`] selects the timing. Nodes are either unsynchronised, as in a real cluster, or
 //!   run in lockstep rounds, as in theoretical models.
-//! - The [network](Network) delays and loses messages.
+//! - The [network](Network) delays and loses messages, and can [duplicate](Setting::duplicates) them.
 //! - [Faults](Faults) crash nodes, start new nodes and partition the network, at fixed or random
 //!   times.
 //! - [Observers](Observer) see each step.
 //!
 //! # Streams of random numbers
 //!
-//! The seed initialises a xoshiro256++ generator (`seed_from_u64`), which in turn seeds seven
+//! The seed initialises a xoshiro256++ generator (`seed_from_u64`), which in turn seeds eight
 //! independent generators (`from_rng`). They are used for:
 //!
 //! 1. The nodes' own random choices.
@@ -23,6 +23,7 @@
 //! 5. The sides of partitions.
 //! 6. Timer jitter.
 //! 7. The order of simultaneous events, which only a `ClusterCheck` draws.
+//! 8. Duplicates.
 //!
 //! So raising the loss rate, for example, does not change the sequence of latencies.
 //!
@@ -30,6 +31,7 @@
 //! neighbours. It must use a separate seed for them. [`Seeds`](crate::experiments::Seeds) derives
 //! any number of seeds from one master seed.
 
+mod detector;
 mod distribution;
 mod driver;
 mod event_queue;
@@ -39,7 +41,9 @@ mod group;
 mod in_flight;
 mod injection;
 mod latency;
+mod link_order;
 mod lockstep;
+mod memories;
 mod network;
 mod observer;
 mod observers;
@@ -54,6 +58,7 @@ mod timers;
 use rumormill_contract::{Effects, Event, Neighborhood, Node, Protocol};
 
 use crate::durations::ENDLESS_ROUND;
+use crate::watch::{Cause, Memory, Watch};
 pub use distribution::Distribution;
 pub use faults::{Churn, Crash, Fault, Faults, Partition, Sides, Victims};
 pub use graph::{Graph, Paths};
@@ -67,6 +72,7 @@ pub use tally::Tally;
 
 use driver::{Driver, Due};
 pub use lockstep::Pace;
+use memories::Memories;
 pub use rng::{Source, below, part, seeded, some_of, source, unit};
 pub use ties::Ties;
 pub use {event_queue::EventQueue, slab::Slab};
@@ -86,10 +92,11 @@ pub struct Simulation<X: Protocol<u32>> {
     driver: Driver<X>,
     faults: Faults,
     newcomer: Option<Newcomer<X>>,
-    /// The random numbers for the victims and times of faults.
+    /// The random numbers for the victims and times of faults, and for the order in which crashes are reported.
     fault_draws: Source,
     /// Whether a timer has fired in lockstep while messages from before its cycle were in flight.
     has_early_timers: bool,
+    memories: Option<Memories<X>>,
 }
 
 impl<X: Protocol<u32>> Simulation<X> {
@@ -115,22 +122,24 @@ impl<X: Protocol<u32>> Simulation<X> {
     ) -> Result<Self, Refused> {
         let pace =
             Pace { round: ENDLESS_ROUND, durations: None, ties: Ties::Kept, timers_wait: false };
-        Self::paced(setting, pace, seed, observer)
+        Self::paced(setting, pace, Watch::default(), seed, observer)
     }
 
-    /// Like `started`, with a choice of how durations and simultaneous events are treated.
+    /// Like `started`, with a choice of how durations and simultaneous events are treated. The `watch` records
+    /// each step in the [memory](Self::memory) of its node.
     pub fn paced(
         setting: Setting<X>,
         pace: Pace<X::Timer>,
+        watch: Watch<u32, X>,
         seed: u64,
         observer: &mut dyn Observer<X>,
     ) -> Result<Self, Refused> {
         setting.check()?;
-        let Setting { nodes, clock, period, network, faults, newcomer } = setting;
+        let Setting { nodes, clock, period, network, duplicates, faults, newcomer } = setting;
         let seeds = &mut seeded(seed);
         let draws = source(seeds);
         let fault_draws = source(seeds);
-        let mut driver = Driver::new(clock, pace, network, seeds);
+        let mut driver = Driver::new(clock, pace, network, duplicates, seeds);
         for (time, fault_event) in faults.events() {
             driver.queue.enter(time, Due::FaultEvent(fault_event));
         }
@@ -148,6 +157,7 @@ impl<X: Protocol<u32>> Simulation<X> {
             newcomer,
             fault_draws,
             has_early_timers: false,
+            memories: Memories::new(watch),
         };
         for node in 0..simulation.group.born() {
             simulation.start(node, observer);
@@ -159,6 +169,12 @@ impl<X: Protocol<u32>> Simulation<X> {
     #[must_use]
     pub fn group(&self) -> &Group<X> {
         &self.group
+    }
+
+    /// What the watch remembers of a node's steps; `None` if the watch is empty.
+    #[doc(hidden)]
+    pub fn memory(&self, node: u32) -> Option<&Memory> {
+        self.memories.as_ref()?.of(node)
     }
 
     /// The current time, in thousandths of a tick.
@@ -330,10 +346,15 @@ impl<X: Protocol<u32>> Simulation<X> {
     }
 
     fn step(&mut self, node: u32, event: Event<u32, X>, observer: &mut dyn Observer<X>) {
-        if let Some(member) = self.group.member(node) {
+        let Some(member) = self.group.member(node) else { return };
+        if let Some(memories) = &mut self.memories {
+            let before = member.node.protocol.clone();
+            member.node.handle(event.clone(), &mut self.draws, &mut self.effects);
+            memories.record(Cause::Event(&event), &before, &member.node, &self.effects);
+        } else {
             member.node.handle(event, &mut self.draws, &mut self.effects);
-            self.driver.handle(&mut self.effects, &mut self.group, node, observer);
         }
+        self.driver.handle(&mut self.effects, &mut self.group, node, observer);
     }
 
     /// The first step of a node.

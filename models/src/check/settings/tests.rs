@@ -22,13 +22,15 @@ const ENGINES: [(Engine, &str); 8] = [
     (Engine::Stress, "`stress`"),
 ];
 
-/// The methods that add requests and properties, and so set nothing.
-const NO_SETTINGS: [&str; 11] = [
+/// The methods that add requests, properties and observers, and so set nothing.
+const NO_SETTINGS: [&str; 13] = [
     "request",
     "requests",
     "call",
     "calls",
     "always",
+    "every_step",
+    "observe",
     "sometimes",
     "eventually_always",
     "eventually_always_if_random",
@@ -124,6 +126,10 @@ fn check<P: Peer>(setting: Option<&str>) -> ClusterCheck<P, Flood> {
         Some("limits") => check.limits(Limits { states: 1 << 20, ..Limits::default() }),
         Some("cross_check") => check.cross_check(true),
         Some("loss_rate") => check.loss_rate(third),
+        Some("duplicate_rate") => check.duplicate_rate(third),
+        Some("latency_spread") => check.latency_spread(Ticks(3)),
+        Some("detection_delay") => check.detection_delay(1),
+        Some("load_during") => check.load_during(2..=3),
         Some("round_length") => check.round_length(Ticks(5)),
         Some("unsynchronised") => check.unsynchronised(Ticks(5), Ticks(1)),
         Some("max_rounds") => check.max_rounds(7),
@@ -135,7 +141,12 @@ fn check<P: Peer>(setting: Option<&str>) -> ClusterCheck<P, Flood> {
 
 /// The printed result of an engine.
 fn result(engine: Engine, setting: Option<&str>) -> Result<String, CheckError> {
-    let simulate = |check: ClusterCheck<u32, Flood>| check.simulate("known", [3], 0..3);
+    let simulate = |mut check: ClusterCheck<u32, Flood>| {
+        if setting == Some("detection_delay") {
+            check = check.crashes(Bias::new(1, 3).expect("a probability"), 0);
+        }
+        check.simulate("known", [3], 0..3)
+    };
     Ok(match engine {
         Engine::Explore => check(setting).explore()?.to_string(),
         Engine::Sample => check(setting).sample(0..20)?.to_string(),

@@ -36,7 +36,13 @@ fn target() -> Typed<Spy> {
         })
     });
     let (start, requests) = (Start::new(|_| Spy::default()), vec![(0, ()); 4]);
-    Typed { start, requests, properties: vec![fairness], calls: Calls::default() }
+    Typed {
+        start,
+        requests,
+        properties: vec![fairness],
+        watch: Default::default(),
+        calls: Calls::default(),
+    }
 }
 
 fn check() -> StressCheck {

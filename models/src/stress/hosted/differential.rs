@@ -1,20 +1,26 @@
 //! A differential test of all engines: `explore`, `sample`, stateright's actors and model, `exact`, `simulate`, and
 //! real nodes. On random protocols, they must agree wherever they speak of the same thing.
 //!
-//! Each comparison of a frequency has a false-alarm probability of at most 1e-9, and a seed makes at most twelve.
+//! Each comparison of a frequency or a mean has a false-alarm probability of at most 1e-9, and a seed makes at most
+//! sixteen in each test.
 
 mod engines;
+mod faults;
 mod protocol;
+mod steps;
+mod timers;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use engines::{Case, Check, Observation, ROUND, observe};
+use protocol::MAX_MESSAGES;
 use rumormill_contract::{Bias, Peer, Ticks};
 use rumormill_engine::ModelPeer;
+use rumormill_engine::explore::Limits;
 use stateright::{Checker, Model};
 
-use crate::check::CheckError;
+use crate::check::{CheckError, Probabilities, Timings};
 
 const FALSE_ALARM: f64 = 1e-9;
 /// The number of final states of a protocol that are judged one by one.
@@ -63,7 +69,8 @@ fn compare_states(case: &Case) -> BTreeSet<Observation> {
 
     let terminal = BTreeSet::from_iter(actors.ends);
     let mut ends = BTreeSet::new();
-    for check in [case.faultless(), unsynchronised(case.faultless())] {
+    let spread = unsynchronised(case.faultless()).latency_spread(ROUND);
+    for check in [case.faultless(), unsynchronised(case.faultless()), spread] {
         let runs = case.simulated(check, 30);
         assert_covers(&explored, &runs.visited, "`explore` misses a state of `simulate`", case);
         assert_covers(&terminal, &runs.ends, "no run of the actors ends as `simulate` does", case);
@@ -88,6 +95,7 @@ fn compare_liveness(case: &Case, end: Observation) {
     let burst = end.iter().map(|it| it.largest_burst).max().unwrap_or(0);
     let check =
         case.faultless::<ModelPeer>().eventually_always("leaves", move |it| observe(it) != end);
+    let check = check.limits(Limits { first_refutation: true, ..Limits::default() });
     match check.explore() {
         Err(CheckError::Violated(_) | CheckError::Undecided { .. }) => {}
         Err(error) => panic!("{error}; {case:?}"),
@@ -119,37 +127,77 @@ fn assert_frequency(hits: usize, runs: u64, probability: f64, engine: &str, case
     );
 }
 
-fn with_goal<P: Peer>(case: &Case, goal: &Observation) -> Check<P> {
+/// Compares the messages until the goal. The tolerance is the empirical Bernstein bound (A. Maurer, M. Pontil 2009).
+#[track_caller]
+fn assert_messages(exact: &Probabilities, timings: &Timings, case: &Case) {
+    let expected = exact.expected_messages().approximately().expect("an expected value");
+    let load = timings.load(case.nodes.into()).expect("the size was simulated");
+    let messages = load.total_messages.summary;
+    assert!(messages.greatest <= MAX_MESSAGES, "the bound does not apply; {case:?}");
+    let exponent = (4.0 / FALSE_ALARM).ln() / (messages.count - 1) as f64;
+    let tolerance =
+        messages.deviation * (2.0 * exponent).sqrt() + MAX_MESSAGES * exponent * 7.0 / 3.0;
+    assert!(
+        (messages.mean - expected).abs() <= tolerance,
+        "`simulate` has {} messages, and `exact` {expected}; {case:?}",
+        messages.mean
+    );
+}
+
+fn with_goal<P: Peer>(case: &Case, check: Check<P>, goal: &Observation) -> Check<P> {
     let goal = goal.clone();
-    case.faultless().loss_rate(case.loss_rate).sometimes("goal", move |it| observe(it) == goal)
+    check.loss_rate(case.loss_rate).sometimes("goal", move |it| observe(it) == goal)
+}
+
+/// The states in which simulations of this check end most often. Other seeds than those of the frequencies choose
+/// them, so that the choice biases no frequency.
+fn frequent_ends(case: &Case, check: Check<u32>) -> Vec<Observation> {
+    let ends = case.simulated(check.loss_rate(case.loss_rate), 30).ends;
+    let mut distinct = Vec::from_iter(BTreeSet::from_iter(&ends));
+    distinct.sort_by_key(|goal| ends.iter().filter(|end| end != goal).count());
+    distinct.into_iter().take(JUDGED_ENDS).cloned().collect()
+}
+
+/// Simulates a check, which must reach its property "goal" with this probability.
+#[track_caller]
+fn simulate_goal(
+    case: &Case,
+    check: Check<u32>,
+    runs: u64,
+    probability: f64,
+    engine: &str,
+) -> Timings {
+    let timings = check.simulate("goal", [case.nodes.into()], 1000..1000 + runs);
+    let timings = timings.expect("the settings are valid");
+    let misses = timings.never(case.nodes.into()).expect("the size was simulated");
+    assert_frequency(runs as usize - misses, runs, probability, engine, case);
+    timings
+}
+
+fn is_uncertain(probability: f64) -> bool {
+    0.0 < probability && probability < 1.0
 }
 
 /// Returns the number of the compared probabilities that are neither 0 nor 1.
 fn compare_distributions(case: &Case, samples: Samples) -> usize {
     let real = case.style.ignores_latency().then(|| case.hosted(samples.real, false).ends);
-    // Other seeds than those of the frequencies choose the goals, so that the choice biases no frequency.
-    let ends = case.simulated(case.faultless().loss_rate(case.loss_rate), 30).ends;
-    let mut goals = Vec::from_iter(BTreeSet::from_iter(&ends));
-    goals.sort_by_key(|goal| ends.iter().filter(|end| end != goal).count());
     let mut uncertain = 0;
-    for goal in goals.into_iter().take(JUDGED_ENDS) {
-        let exact = with_goal(case, goal).exact("goal", 0).expect("the model is small");
+    for goal in &frequent_ends(case, case.faultless()) {
+        let exact =
+            with_goal(case, case.faultless(), goal).exact("goal", 0).expect("the model is small");
         if !exact.covers_all_orders() {
             continue;
         }
         let probability = exact.ever().approximately().expect("a probability");
-        uncertain += usize::from(0.0 < probability && probability < 1.0);
-        let compare = |check: Check<u32>, engine| {
-            let timings =
-                check.simulate("goal", [case.nodes.into()], 1000..1000 + samples.simulated);
-            let misses = timings.expect("the settings are valid").never(case.nodes.into());
-            let hits = samples.simulated as usize - misses.expect("the size was simulated");
-            assert_frequency(hits, samples.simulated, probability, engine, case);
-        };
-        compare(with_goal(case, goal), "`simulate`");
+        uncertain += usize::from(is_uncertain(probability));
+        let check = with_goal(case, case.faultless(), goal);
+        let timings =
+            simulate_goal(case, check.clone(), samples.simulated, probability, "`simulate`");
+        assert_messages(&exact, &timings, case);
         if let Some(real) = &real {
             assert_eq!(case.loss_rate, Bias::NEVER);
-            compare(unsynchronised(with_goal(case, goal)), "`simulate` with real durations");
+            let engine = "`simulate` with real durations";
+            simulate_goal(case, unsynchronised(check), samples.simulated, probability, engine);
             let hits = real.iter().filter(|end| *end == goal).count();
             assert_frequency(hits, samples.real, probability, "a real cluster", case);
         }

@@ -4,6 +4,7 @@
 //! Each restart of a *node* creates a new *process*, with its own `Pid`.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 use std::time::Duration;
 
 use rumormill_core::cluster::EndpointBuilder;
@@ -13,6 +14,7 @@ use rumormill_engine::world::state_lines;
 
 use super::callers::Callers;
 use super::disks::Disks;
+use super::journal::Journal;
 use super::report::Activity;
 use super::step_log::StepLog;
 use super::target::{Claim, Seen, Target};
@@ -35,6 +37,8 @@ pub(crate) struct Monitor<'a> {
     made: Vec<usize>,
     callers: Callers<'a>,
     disks: Disks,
+    /// For each node, what the check remembers of its steps.
+    journals: Vec<Journal>,
     activity: Activity,
     /// When each request was submitted, by its index. Includes a request whose handler panicked.
     made_at: BTreeMap<usize, Duration>,
@@ -76,6 +80,7 @@ impl<'a> Monitor<'a> {
             made: Vec::new(),
             callers: Callers::new(target),
             disks: Disks::new(scenario),
+            journals: (0..scenario.nodes).map(|_| Journal::default()).collect(),
             activity: Activity::default(),
             made_at: BTreeMap::new(),
             running: BTreeMap::new(),
@@ -94,7 +99,7 @@ impl<'a> Monitor<'a> {
     ) -> EndpointBuilder {
         let disk = self.disks.mount(node, &mut self.activity);
         let log = self.log.as_ref().map(|log| (log, pid));
-        self.target.host(builder, self.scenario.number(node) as u8, disk, log)
+        self.target.host(builder, self.scenario.number(node) as u8, disk, &self.journals[node], log)
     }
 
     pub(crate) fn allows_contacts(&self) -> bool {
@@ -165,7 +170,9 @@ impl<'a> Monitor<'a> {
     /// Evaluates the predicates on the nodes that still run.
     pub(crate) fn evaluate(&mut self, processes: &[Process]) -> Verdict {
         self.running.retain(|_, (pid, _)| processes[*pid].is_running_member());
-        let nodes = Vec::from_iter(self.running.values().map(|(pid, _)| &processes[*pid].endpoint));
+        let running =
+            self.running.iter().map(|(node, (pid, _))| (*node, &processes[*pid].endpoint));
+        let nodes = Vec::from_iter(running);
         if nodes.is_empty() {
             return Ok(());
         }
@@ -175,7 +182,8 @@ impl<'a> Monitor<'a> {
         let is_final =
             all_run && self.waited.is_some() && self.waiting.iter().all(VecDeque::is_empty);
         let (answers, waiting) = (&self.callers.answers, self.callers.waiting(processes));
-        let values = self.target.evaluate(&nodes, &self.made, answers, waiting);
+        let memories = Vec::from_iter(self.journals.iter().map(|it| it.entries().memory.clone()));
+        let values = self.target.evaluate(&nodes, &memories, &self.made, answers, waiting);
         for (index, holds) in values.into_iter().enumerate() {
             let kind = self.claims[index].kind;
             if self.claims[index].must_last() && !holds && self.held[index] {
@@ -213,9 +221,14 @@ impl<'a> Monitor<'a> {
         let with_name = |text: String, it: &Process| text.replace(&it.id().to_string(), &it.name);
         let mut running = Vec::from_iter(&self.running);
         running.sort_by_key(|(node, _)| self.scenario.number(**node));
-        let states = state_lines(running.into_iter().map(|(_, (pid, _))| {
+        let states = state_lines(running.into_iter().map(|(node, (pid, _))| {
             let Process { name, endpoint, .. } = &processes[*pid];
-            (name.clone(), processes.iter().fold(self.target.show(endpoint), with_name))
+            let mut text = self.target.show(endpoint);
+            let memory = &self.journals[*node].entries().memory;
+            if memory.has_observers() {
+                text += &format!("; observed {memory:?}");
+            }
+            (name.clone(), processes.iter().fold(text, with_name))
         }));
         let steps = self.log.iter().flat_map(|log| log.lines(processes));
         let steps = steps.map(|line| processes.iter().fold(line, with_name)).collect();
@@ -227,9 +240,11 @@ impl<'a> Monitor<'a> {
         Finished { run, violated, is_undecided, activity, held, steps, states, timeline }
     }
 
+    /// Whether the process's state, or the memory of its steps, has changed since the last call.
     fn refresh(&mut self, process: &Process, pid: Pid) -> bool {
+        let has_new_memory = mem::take(&mut self.journals[process.node].entries().has_changed);
         let (_, seen) = self.running.entry(process.node).or_insert((pid, None));
-        self.target.refresh(&process.endpoint, seen)
+        self.target.refresh(&process.endpoint, seen) || has_new_memory
     }
 
     /// Returns how much longer the run must continue, either for the liveness properties to hold or

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rumormill_contract::{Event, Protocol, SocketPeer};
-use rumormill_core::cluster::builder::{Observation, Observer};
+use rumormill_core::cluster::builder::Observation;
 use rumormill_engine::world::changed_fields;
 
 use crate::stress::sim::process::{Pid, Process};
@@ -42,17 +42,19 @@ struct Step {
 }
 
 impl StepLog {
-    /// An observer that logs the steps of this process.
-    pub(super) fn observer<X: Protocol<SocketPeer>>(&self, pid: Pid) -> Observer<X> {
+    /// A function that logs the steps of this process.
+    pub(super) fn writer<X: Protocol<SocketPeer>>(
+        &self,
+        pid: Pid,
+    ) -> impl FnMut(&Observation<'_, X>) + Send + use<X> {
         let log = self.clone();
-        let before = Mutex::new(None::<X>);
-        Arc::new(move |observation| {
+        let mut before = None::<X>;
+        move |observation| {
             let mut log = lock(&log.0);
-            let mut before = lock(&before);
-            match (observation, &*before) {
-                (Observation::Begin(at, state), _) => {
-                    *before = Some(state.clone());
-                    log.begin(pid, at);
+            match (observation, &before) {
+                (Observation::Begin(at, _, state), _) => {
+                    before = Some(X::clone(state));
+                    log.begin(pid, *at);
                 }
                 (_, None) => unreachable!("each step is announced by `Begin`"),
                 (Observation::Event(event), Some(state)) => log.add(describe(event, state)),
@@ -61,7 +63,7 @@ impl StepLog {
                 (Observation::Notice(notice), _) => log.add(format!("notifies {notice:?}")),
                 (Observation::End(new), Some(old)) => log.end(changed_fields("state", old, new)),
             }
-        })
+        }
     }
 
     /// Formats the log as a heading followed by the last steps. Returns no lines if no handler has
@@ -127,6 +129,6 @@ fn describe<X: Protocol<SocketPeer>>(event: &Event<SocketPeer, X>, state: &X) ->
 
 /// Locks the mutex, ignoring poisoning. A panic in the protocol's `Debug` or `Clone` can poison it,
 /// but is reported elsewhere.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

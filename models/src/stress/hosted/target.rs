@@ -2,20 +2,23 @@
 //! therefore not generic, and need not be compiled again for each protocol.
 
 use std::any::Any;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rumormill_contract::wire::Wire;
 use rumormill_contract::{CallId, Protocol, SocketPeer};
-use rumormill_core::cluster::builder::host_observed;
+use rumormill_core::cluster::builder::{Observer, host_observed};
 use rumormill_core::cluster::endpoint::adapter::Adapter;
 use rumormill_core::cluster::endpoint::queues::Queues;
 use rumormill_core::cluster::hosting::ProtocolError;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
 use rumormill_engine::property::PropertyKind;
+use rumormill_engine::watch::{Memory, Watch};
 
 use super::callers::Answers;
 use super::disks::Records;
-use super::step_log::StepLog;
+use super::journal::{Journal, Scribe};
+use super::step_log::{StepLog, lock};
 use crate::check::calls::{Calls, HistoryOracle, LINEARIZABLE};
 use crate::check::start::Start;
 use crate::stress::sim::process::Pid;
@@ -50,13 +53,14 @@ pub(crate) trait Target {
     fn history_oracle(&self) -> Option<Box<dyn HistoryOracle>>;
     /// The node and the text of each request.
     fn requests(&self) -> Vec<(u8, String)>;
-    /// Adds the protocol to a node. If `log` is given, the protocol's steps are recorded there
-    /// under the given process id.
+    /// Adds the protocol to a node. Its steps enter `journal`, if the check watches them. If `log` is
+    /// given, they are also recorded there under the given process id.
     fn host(
         &self,
         builder: EndpointBuilder,
         node: u8,
         disk: Records,
+        journal: &Journal,
         log: Option<(&StepLog, Pid)>,
     ) -> EndpointBuilder;
     /// Submits the request with this index. Returns an id if the request is a *call*, which expects
@@ -79,10 +83,11 @@ pub(crate) trait Target {
     fn discard_notices(&self, node: &mut Endpoint);
     /// Updates `seen` to the node's state. Returns whether the state has changed.
     fn refresh(&self, node: &Endpoint, seen: &mut Seen) -> bool;
-    /// Evaluates each predicate.
+    /// Evaluates each predicate on the running nodes. Each comes with its index in `memories`.
     fn evaluate(
         &self,
-        nodes: &[&Endpoint],
+        nodes: &[(usize, &Endpoint)],
+        memories: &[Memory],
         requests: &[usize],
         answers: &Answers,
         waiting_calls: usize,
@@ -94,12 +99,34 @@ pub(crate) struct Typed<X: Protocol<SocketPeer>> {
     pub(crate) start: Start<X>,
     pub(crate) requests: Vec<(u8, X::Request)>,
     pub(crate) properties: Vec<ClusterProperty<SocketPeer, X>>,
+    pub(crate) watch: Watch<SocketPeer, X>,
     pub(crate) calls: Calls<SocketPeer, X>,
 }
 
 impl<X: Protocol<SocketPeer>> Typed<X> {
     fn state(node: &Endpoint) -> &X {
         node.protocol(NAME).expect("each node hosts it")
+    }
+
+    /// What receives the steps of one process; `None` if nothing needs them.
+    fn observer(
+        &self,
+        node: u8,
+        journal: &Journal,
+        log: Option<(&StepLog, Pid)>,
+    ) -> Option<Observer<X>> {
+        let writer = log.map(|(log, pid)| log.writer(pid));
+        let scribe = (!self.watch.is_empty())
+            .then(|| Scribe::new(journal.clone(), self.watch.clone(), self.start.clone(), node));
+        if writer.is_none() && scribe.is_none() {
+            return None;
+        }
+        let both = Mutex::new((writer, scribe));
+        Some(Arc::new(move |observation| {
+            let (writer, scribe) = &mut *lock(&both);
+            writer.iter_mut().for_each(|write| write(&observation));
+            scribe.iter_mut().for_each(|scribe| scribe.on_observation(&observation));
+        }))
     }
 }
 
@@ -129,10 +156,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
         builder: EndpointBuilder,
         node: u8,
         disk: Records,
+        journal: &Journal,
         log: Option<(&StepLog, Pid)>,
     ) -> EndpointBuilder {
         let Start { initial, codec, disk_loss, .. } = &self.start;
-        let observer = log.map(|(log, pid)| log.observer(pid));
+        let observer = self.observer(node, journal, log);
         let builder = host_observed(builder, NAME, 1, initial(node.into()), *codec, observer);
         builder.protocol_storage(disk.into_iter().filter(|_| !disk_loss))
     }
@@ -180,14 +208,17 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
 
     fn evaluate(
         &self,
-        nodes: &[&Endpoint],
+        nodes: &[(usize, &Endpoint)],
+        memories: &[Memory],
         requests: &[usize],
         answers: &Answers,
         waiting_calls: usize,
     ) -> Vec<bool> {
         let cluster = ClusterState {
-            nodes: nodes.iter().map(|node| (node.id(), Self::state(node))).collect(),
+            nodes: nodes.iter().map(|(_, node)| (node.id(), Self::state(node))).collect(),
             views: None,
+            memories: nodes.iter().map(|(index, _)| &memories[*index]).collect(),
+            findings: memories.iter().flat_map(Memory::findings).collect(),
             requests: requests.iter().map(|&index| &self.requests[index].1).collect(),
             answers: answers.values().filter_map(|it| it.notice.downcast_ref()).collect(),
             waiting_calls,

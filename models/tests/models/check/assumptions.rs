@@ -9,6 +9,7 @@ use rumormill_models::check::{CheckError, Delays, Topology};
 use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
+use super::convergence::advice::{FAIR, assert_helps};
 use super::counters::reassembly;
 use super::{assert_frequency, has_parts, refuted};
 
@@ -184,15 +185,21 @@ fn swim(refutes: bool) -> Check {
     check.eventually_always("no suspicion", |cluster| flags(cluster) == 0)
 }
 
+fn star() -> Check {
+    toys(Habit::Overlay).topology(Topology::star(), 1)
+}
+
 fn overlay() -> Check {
-    let check = toys(Habit::Overlay).topology(Topology::star(), 1);
-    check.eventually_always("connected", |cluster| cluster.is_connected())
+    star().eventually_always("connected", |cluster| cluster.is_connected())
 }
 
 #[test]
 fn protocols_with_timeouts_pass_with_either_strength() -> Outcome {
     assert_eq!(swim(true).explore().map_err(|it| it.property()), Err(None));
-    refuted(overlay(), &["`delays(Delays::EventuallyShort)` rules out this run"]);
+    let advice = "add `.delays(Delays::EventuallyShort)`";
+    assert_helps(star(), FAIR, |cluster| cluster.is_connected(), advice);
+    let advice = "add `.delays(Delays::EventuallyShort).loss(false)`";
+    assert_helps(star().loss(true), FAIR, |cluster| cluster.is_connected(), advice);
     for delays in STRENGTHS {
         for check in
             [swim(true), overlay(), swim(true).ordered_links(true), overlay().duplicates(1)]

@@ -1,5 +1,7 @@
 //! Liveness: ways to spread a value, which converge or do not.
 
+pub(super) mod advice;
+
 use rumormill_contract::{Change, Context, Never, Peer, Protocol, Ticks, wire_by_serde};
 use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};

@@ -70,7 +70,7 @@ fn the_goal_is_judged_on_the_live_nodes_from_the_crash_on() -> Outcome {
 
     // The run is at rest long before the crash.
     let timings = once(2).crashes(third, 7).simulate("all know", [3], 0..1)?;
-    assert_eq!(timings.csv(), "nodes,seed,rounds,share\n3,0,7,1\n");
+    has_parts(timings.csv(), &["nodes,seed,rounds,share,", "\n3,0,7,1,"]);
     has_parts(
         timings.to_string(),
         &["a crash of 1/3 of the nodes in round 7", "with a mean of 1.0000"],
@@ -83,7 +83,7 @@ fn crashed_nodes_stay_in_the_views() -> Outcome {
     let check = once(0).topology(Topology::ring(3), 3).crashes(Bias::new(1, 2)?, 1);
     let check =
         check.sometimes("stale", |it| it.degrees().eq([3, 3]) && it.in_degrees().eq([1, 1]));
-    assert_eq!(check.simulate("stale", [4], 0..1)?.csv(), "nodes,seed,rounds,share\n4,0,1,0.5\n");
+    has_parts(check.simulate("stale", [4], 0..1)?.csv(), &["\n4,0,1,0.5,"]);
     Ok(())
 }
 

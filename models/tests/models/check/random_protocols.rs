@@ -15,6 +15,8 @@ use rumormill_models::check::{CheckError, Summary};
 use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
+use super::convergence::advice::{FAIR, following, stating};
+
 /// A protocol whose reaction to each input in each state is drawn from its seed.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Random {
@@ -147,7 +149,7 @@ fn random_check(seed: u32) -> Check {
     .disk_loss(one_in(3))
     .cold_start(one_in(2))
     .false_suspicions(!one_in(3))
-    .limits(Limits { states: 20_000, ..Limits::default() })
+    .limits(Limits { states: 20_000, first_refutation: true, ..Limits::default() })
 }
 
 fn observe(cluster: &ClusterState<'_, ModelPeer, Random>) -> Observation {
@@ -232,7 +234,7 @@ fn bursty_check(seed: u32, blinks: bool) -> Check {
         .duplicates(one_in(3).into())
         .cold_start(one_in(4))
         .false_suspicions(one_in(2))
-        .limits(Limits { states: 4000, ..Limits::default() })
+        .limits(Limits { states: 4000, first_refutation: true, ..Limits::default() })
 }
 
 /// Whether the property holds; `None` at a limit, or if the protocol refuses its request.
@@ -323,6 +325,40 @@ fn the_default_search_finds_cycles_that_need_four_messages() {
 fn the_verdicts_on_liveness_agree_on_many_random_protocols() {
     let missed = [false, true].map(|blinks| compare_liveness(0..300, blinks).missed);
     assert_eq!(missed, [0, 0]);
+}
+
+/// Follows each recommendation with a far higher limit than the tries had. Returns their number.
+fn follow_advice(seeds: Range<u32>) -> usize {
+    let mut followed = 0;
+    for seed in seeds {
+        // So low a limit cuts many searches short, which tempts a try to pass.
+        let base =
+            bursty_check(seed, seed % 2 == 0).limits(Limits { states: 300, ..Limits::default() });
+        let generous = base.clone().limits(Limits { states: 100_000, ..Limits::default() });
+        for avoided in observations(base.clone()).0.into_iter().rev().take(3) {
+            let avoids = move |it: &ClusterState<'_, ModelPeer, Random>| observe(it) != avoided;
+            let Err(error) = stating(base.clone(), FAIR, avoids.clone()).explore() else {
+                continue;
+            };
+            if let Some(advised) = following(&error.to_string(), generous.clone(), FAIR, avoids) {
+                assert_eq!(advised.explore().err(), None, "seed {seed}: {error}");
+                followed += 1;
+            }
+        }
+    }
+    println!("{followed} recommendations were followed");
+    followed
+}
+
+#[test]
+fn each_recommended_assumption_makes_the_check_pass() {
+    assert!(follow_advice(0..30) > 0);
+}
+
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn each_recommended_assumption_makes_many_random_protocols_pass() {
+    assert!(follow_advice(30..600) > 0);
 }
 
 /// The search under a bound has only some runs of the full search, which is finite here. A bound that always

@@ -1,17 +1,25 @@
 //! `exact` and `simulate`: the rounds until a predicate holds.
 
+mod faults;
+mod load;
+
 use std::error::Error;
 
 use rumormill_contract::{Bias, CallId, Callable, Context, Never, Peer, Protocol, Ticks};
 use rumormill_engine::explore::Limits;
 use rumormill_models::ClusterCheck;
-use rumormill_models::check::CheckError;
+use rumormill_models::check::{CheckError, Timings};
 use serde::{Deserialize, Serialize};
 
 use super::has_parts;
 use super::push::{PERIOD, Push, push};
 
 type Result = std::result::Result<(), Box<dyn Error>>;
+
+/// The lines of the CSV, without the columns after the rounds.
+fn first_columns(timings: &Timings) -> Vec<String> {
+    timings.csv().lines().map(|line| Vec::from_iter(line.split(',').take(3)).join(",")).collect()
+}
 
 #[test]
 fn push_gossip_has_its_known_values() -> Result {
@@ -49,7 +57,7 @@ fn the_exact_answer_lies_within_the_interval_of_the_simulation() -> Result {
 fn runs_without_success_are_counted() -> Result {
     let timings = push().max_rounds(1).simulate("all know", [3, 2], 7..9)?;
     assert_eq!([2, 3, 4].map(|it| timings.never(it)), [Some(0), Some(2), None]);
-    assert_eq!(timings.csv(), "nodes,seed,rounds\n2,7,1\n2,8,1\n3,7,\n3,8,\n");
+    assert_eq!(first_columns(&timings), ["nodes,seed,rounds", "2,7,1", "2,8,1", "3,7,", "3,8,"]);
     has_parts(timings.to_string(), &["needs 30 runs", "without success in 1 round;"]);
     assert!(timings.plot().title.contains("without 2 runs"));
 
@@ -63,7 +71,7 @@ fn runs_without_success_are_counted() -> Result {
 #[test]
 fn unsynchronised_clocks_respect_the_latency() -> Result {
     let timings = push().unsynchronised(PERIOD, Ticks(500)).simulate("all know", [2], 0..1)?;
-    assert_eq!(timings.csv(), "nodes,seed,rounds\n2,0,6\n");
+    assert_eq!(first_columns(&timings)[1..], ["2,0,6"]);
     Ok(())
 }
 
@@ -73,7 +81,7 @@ fn a_predicate_can_hold_before_the_first_round() -> Result {
     has_parts(answer.to_string(), &["expected: 0", "P(within 0 rounds): 1"]);
     let check = ClusterCheck::from_index(|me| Push { knows: me == 299 })
         .sometimes("one knows", |all| all.states().filter(|it| it.knows).count() == 1);
-    assert!(check.simulate("one knows", [300], 0..1)?.csv().ends_with("300,0,0\n"));
+    assert_eq!(first_columns(&check.simulate("one knows", [300], 0..1)?)[1..], ["300,0,0"]);
     Ok(())
 }
 
@@ -119,7 +127,20 @@ fn relay<P: Peer>(hops: u32) -> ClusterCheck<P, Relay> {
 #[test]
 fn predicates_see_the_answers_to_calls() -> Result {
     assert_eq!(relay(3).exact("done", 0)?.expected_rounds().to_string(), "1");
-    assert!(relay(3).simulate("done", [3], 0..1)?.csv().ends_with("3,0,1\n"));
+    assert_eq!(first_columns(&relay(3).simulate("done", [3], 0..1)?)[1..], ["3,0,1"]);
+    Ok(())
+}
+
+#[test]
+fn a_simulated_goal_can_read_an_observer() -> Result {
+    let check = push::<u32>()
+        .observe(|sent: &mut usize, step| *sent += step.sent().count())
+        .sometimes("counted", |all| all.observed::<usize>().eq(&[3, 2]));
+    assert_eq!(first_columns(&check.simulate("counted", [2], 0..1)?)[1..], ["2,0,3"]);
+
+    let unobserved = push().sometimes("counted", |all| all.observed::<usize>().count() > 0);
+    let error = unobserved.simulate("counted", [2], 0..1).expect_err("there is no observer");
+    has_parts(error.to_string(), &["add one with `observe`"]);
     Ok(())
 }
 
@@ -165,6 +186,8 @@ fn bad_input_is_an_error() {
     let simulate =
         |check: ClusterCheck<u32, Push>, nodes| check.simulate("all know", [nodes], 0..1).err();
     let numbered = ClusterCheck::from_fn(|_| Push::default()).sometimes("all know", |_| true);
+    let half = Bias::new(1, 2).expect("a probability");
+    let crashing = || push().crashes(half, 5);
     let tight = Limits { states: 50, ..Limits::default() };
     for (error, message) in [
         (push().exact("typo", 1).err(), "no property is named `typo`"),
@@ -186,6 +209,15 @@ fn bad_input_is_an_error() {
         (simulate(push().request(2, ()), 2), "the node of a request"),
         (simulate(push().request(0, ()), 2), "refuses request 1"),
         (simulate(push().unsynchronised(Ticks(0), Ticks(1)), 2), "the period must be"),
+        (simulate(push().load_during(0..=5), 2), "the first round of `load_during` must be 1 to 5"),
+        (simulate(push().load_during(1..=1001), 2), "`max_rounds` limits, must be 1 to 1000"),
+        (simulate(push().detection_delay(1), 2), "no `crashes` to detect"),
+        (simulate(crashing().detection_delay(996), 2), "`detection_delay` must be 0 to 995"),
+        (simulate(crashing().detection_delay(0), 5002), "nodes must be 2 to 5001"),
+        (
+            push().duplicate_rate(half).exact("all know", 1).err(),
+            "`duplicate_rate` is not supported",
+        ),
         (simulate(numbered, 257), "`from_index`"),
     ] {
         has_parts(error.as_ref().map(CheckError::to_string).unwrap_or_default(), &[message]);

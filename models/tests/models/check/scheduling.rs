@@ -1,5 +1,7 @@
 //! What a liveness verdict assumes about the scheduler: postponed timers, and random scheduling.
 
+mod snowball;
+
 use rumormill_contract::{Context, Never, Protocol, Ticks};
 use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::Limits;

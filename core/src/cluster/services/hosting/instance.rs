@@ -155,7 +155,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
             Cause::Request(it) => Input::Event(Event::Request(Self::request(it).clone())),
             Cause::Change(change) => Input::Change(change),
         };
-        report(&self.observer, Observation::Begin(now, &self.machine));
+        report(&self.observer, Observation::Begin(now, view.me(), &self.machine));
         match &input {
             Input::Event(event) => report(&self.observer, Observation::Event(event)),
             Input::Change(change) => report(&self.observer, Observation::Change(*change)),

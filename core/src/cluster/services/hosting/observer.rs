@@ -1,4 +1,4 @@
-//! Lets the stress test watch the steps of a hosted protocol, to print them in a counterexample.
+//! Lets the stress test watch the steps of a hosted protocol, to check them and to print them.
 //!
 //! A *hosted protocol* is a protocol of the application that runs inside a node. A *step* is one
 //! run of a handler, and a *notice* is the protocol's output to the application.
@@ -15,8 +15,8 @@ pub type Observer<X> = Arc<dyn Fn(Observation<'_, X>) + Send + Sync + RefUnwindS
 /// One observation of a step. Within a step, observations are reported in the order of these
 /// variants. If the handler panics, the input is the last observation.
 pub enum Observation<'a, X: Protocol<SocketPeer>> {
-    /// A step begins at this time of the node's clock, in this state.
-    Begin(Duration, &'a X),
+    /// A step begins at this time of the node's clock, on this node, in this state.
+    Begin(Duration, SocketPeer, &'a X),
     /// The input is an event.
     Event(&'a Event<SocketPeer, X>),
     /// The input is a change of the neighbours.

@@ -33,6 +33,15 @@ impl<'a> Problem<'a> {
         Self { graph, backward: Predecessors::of(graph), goal, before }
     }
 
+    /// The problem whose goal also holds where no run has any further cost before this problem's goal.
+    pub(super) fn ending_when_free(&self, reward: Reward) -> Self {
+        let is_costly = |choice| self.cost(reward, choice) != Weight::ZERO;
+        let costly = self.before_goal(|state| self.graph.choices_of(state as u32).any(is_costly));
+        let may_cost =
+            can_reach_through(&self.backward, &costly, |state| !self.goal[state as usize]);
+        Self::new(self.graph, may_cost.into_iter().map(|may_cost| !may_cost).collect())
+    }
+
     /// The number of transitions out of the states that are reachable before the goal.
     pub(super) fn transitions(&self) -> usize {
         let states = members(&self.before).into_iter();

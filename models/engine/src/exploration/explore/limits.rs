@@ -15,6 +15,9 @@ pub struct Limits {
     pub bytes: usize,
     /// Whether to stop at the first violation of an [invariant](super::PropertyKind::Always). Its
     /// verdict is then the only one.
+    ///
+    /// A `ClusterCheck` always stops there. With this setting, it also stops at a counterexample to a liveness
+    /// property, instead of trying that property under stronger assumptions.
     pub first_refutation: bool,
 }
 

@@ -37,6 +37,7 @@
 //!   `convergence` applies it to liveness properties.
 //! - `random_walk` samples worlds that are too large to search exhaustively.
 
+mod caller;
 mod calls;
 mod convergence;
 pub mod detector;
@@ -55,7 +56,8 @@ mod variants;
 
 use rumormill_contract::{Node, Protocol};
 
-pub use calls::{Call, Caller, MAX_CALLS};
+pub use caller::Caller;
+pub use calls::{Call, MAX_CALLS};
 pub use convergence::{Convergence, Divergence, Ending, Refutation};
 pub(crate) use detector::PeerList;
 pub use fair_run::{FairRuns, Restless};
@@ -125,7 +127,7 @@ pub struct Cast<'a, X: Protocol<ModelPeer>> {
     pub first_views: Option<Vec<FirstView>>,
     /// The requests of the application, each with its node.
     pub requests: &'a [(u8, X::Request)],
-    /// The application's calls.
+    /// The application, which awaits answers and watches the steps.
     pub caller: Caller<X>,
     /// How the model treats the orders that a cluster leaves open.
     pub orders: Orders,

@@ -4,6 +4,7 @@ pub(super) mod application;
 pub(super) mod local;
 pub(super) mod machines;
 pub mod orders;
+pub(crate) mod ranges;
 pub(super) mod run;
 pub(super) mod steps;
 pub(super) mod timer_log;

@@ -6,11 +6,12 @@
 
 use std::cmp::Ordering;
 
-use rumormill_contract::{Effect, Effects, Protocol, Ticks};
+use rumormill_contract::{Bias, Effect, Effects, Protocol, Ticks};
 
 use super::event_queue::EventQueue;
 use super::faults::FaultEvent;
 use super::in_flight::InFlight;
+use super::link_order::LinkOrder;
 use super::lockstep::Pace;
 use super::network::Links;
 use super::partitions::Partitions;
@@ -40,6 +41,8 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     deadlines: Slab<Option<X::Timer>>,
     latency: Latency,
     latencies: Source,
+    /// Present if links are ordered, although latencies differ.
+    link_order: Option<LinkOrder>,
     links: Links,
     may_lose: bool,
     pub(crate) partitions: Partitions,
@@ -49,6 +52,9 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     orders: Source,
     /// The number of events at the head of the queue whose order is drawn already.
     ordered: usize,
+    duplicates: Bias,
+    /// The random numbers that decide which messages arrive twice.
+    duplications: Source,
     pub(crate) tally: Tally,
 }
 
@@ -89,8 +95,11 @@ impl<X: Protocol<u32>> Driver<X> {
         clock: Clock,
         pace: Pace<X::Timer>,
         network: Network,
+        duplicates: Bias,
         seeds: &mut Source,
     ) -> Self {
+        let may_overtake = !matches!(network.latency, Latency::Constant(_));
+        let link_order = (may_overtake && pace.ties.has_ordered_links()).then(LinkOrder::default);
         Self {
             clock,
             now: 0,
@@ -103,12 +112,15 @@ impl<X: Protocol<u32>> Driver<X> {
             deadlines: Slab::new(),
             latency: network.latency,
             latencies: source(seeds),
+            link_order,
             links: Links::new(network.loss, source(seeds)),
             may_lose: network.loss.may_occur(),
             partitions: Partitions::new(source(seeds)),
             phases: source(seeds),
             orders: source(seeds),
             ordered: 0,
+            duplicates,
+            duplications: source(seeds),
             tally: Tally::default(),
         }
     }
@@ -175,10 +187,12 @@ impl<X: Protocol<u32>> Driver<X> {
         }
     }
 
-    /// Handles the effects of a step of `node` in their order.
-    pub(crate) fn handle(
+    /// Handles the effects of a step of `node` in their order. The protocol `Y` is `X`, or a wrapper of `X`.
+    pub(crate) fn handle<
+        Y: Protocol<u32, Message = X::Message, Timer = X::Timer, Notice = X::Notice>,
+    >(
         &mut self,
-        effects: &mut Effects<u32, X>,
+        effects: &mut Effects<u32, Y>,
         group: &mut Group<X>,
         node: u32,
         observer: &mut dyn Observer<X>,
@@ -219,12 +233,20 @@ impl<X: Protocol<u32>> Driver<X> {
         let key = self.in_flight.next();
         let mut copies = 0;
         self.tally.sent += to.len() as u64;
+        observer.on_multicast(&self.moment(group), from, to, &message);
         for &peer in to {
             let fate = self.fate(from, peer);
             observer.on_send(&self.moment(group), from, peer, &message, fate);
-            if fate == Fate::UnderWay {
+            if fate != Fate::UnderWay {
+                continue;
+            }
+            let flight = Flight { to: peer, key };
+            copies += 1;
+            self.schedule(from, flight);
+            if self.duplicates.happens(&mut self.duplications) {
+                self.tally.duplicated += 1;
                 copies += 1;
-                self.schedule(Flight { to: peer, key });
+                self.schedule(from, flight);
             }
         }
         if copies > 0 {
@@ -246,11 +268,14 @@ impl<X: Protocol<u32>> Driver<X> {
     }
 
     #[inline]
-    fn schedule(&mut self, flight: Flight) {
+    fn schedule(&mut self, from: u32, flight: Flight) {
         match self.clock {
             Clock::Unsynchronised => {
                 let Flight { to, key } = flight;
-                let arrival = self.now.saturating_add(self.latency.draw(&mut self.latencies));
+                let mut arrival = self.now.saturating_add(self.latency.draw(&mut self.latencies));
+                if let Some(order) = &mut self.link_order {
+                    arrival = order.enqueue((from, to), arrival, self.now);
+                }
                 self.queue.enter(arrival, Due::Message { to, key });
             }
             Clock::Lockstep => self.wave.push(flight),

@@ -74,6 +74,12 @@ impl<X: Protocol<u32>> Group<X> {
         self.members.get_mut(peer as usize)?.as_mut()
     }
 
+    /// Passes a live node through `change`, which needs it by value.
+    pub(crate) fn replace(&mut self, peer: u32, change: impl FnOnce(Node<u32, X>) -> Node<u32, X>) {
+        let slot = &mut self.members[peer as usize];
+        *slot = slot.take().map(|Member { node, timers }| Member { node: change(node), timers });
+    }
+
     pub(crate) fn admit(&mut self, node: Node<u32, X>) {
         let peer = self.born();
         self.indices.push(self.alive());

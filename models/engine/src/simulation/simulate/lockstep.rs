@@ -55,6 +55,18 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Runs one cycle of all nodes. If the application has made requests since the last cycle,
     /// their messages are delivered first.
     pub fn cycle(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {
+        self.cycle_with(|_, _| {}, losses, observer);
+    }
+
+    /// Like [`cycle`](Self::cycle), but calls `opening` just before the timers fire, and returns its result. The
+    /// effects of the opening are treated like those of a timer.
+    #[doc(hidden)]
+    pub fn cycle_with<T>(
+        &mut self,
+        opening: impl FnOnce(&mut Self, &mut dyn Observer<X>) -> T,
+        losses: Losses<'_>,
+        observer: &mut dyn Observer<X>,
+    ) -> T {
         self.handle_until(self.driver.now, observer);
         self.driver.now += self.period;
         self.driver.begin_cycle();
@@ -62,6 +74,7 @@ impl<X: Protocol<u32>> Simulation<X> {
             self.all_waves(losses, observer);
         }
         let earlier = mem::take(&mut self.driver.wave);
+        let result = opening(self, observer);
         for node in 0..self.group.born() {
             while let Some(timer) = self.due(node) {
                 self.has_early_timers |= !earlier.is_empty();
@@ -73,6 +86,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         // The wave stays in the order of sending, which ordered links need.
         self.driver.wave.splice(..0, fired);
         self.all_waves(losses, observer);
+        result
     }
 
     fn all_waves(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {

@@ -44,6 +44,11 @@ pub trait Observer<X: Protocol<u32>> {
         let _ = (at, node, request);
     }
 
+    /// A node sends a message to one or more destinations. [`on_send`](Self::on_send) follows for each of them.
+    fn on_multicast(&mut self, at: &Moment<'_, X>, from: u32, to: &[u32], message: &X::Message) {
+        let _ = (at, from, to, message);
+    }
+
     /// A node sends a message. Called once for each destination.
     fn on_send(
         &mut self,
@@ -95,6 +100,10 @@ macro_rules! forward {
 
             fn on_request(&mut $self, at: &Moment<'_, X>, node: u32, request: &X::Request) {
                 $($each.on_request(at, node, request);)*
+            }
+
+            fn on_multicast(&mut $self, at: &Moment<'_, X>, from: u32, to: &[u32], message: &X::Message) {
+                $($each.on_multicast(at, from, to, message);)*
             }
 
             fn on_send(

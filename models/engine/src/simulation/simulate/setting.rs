@@ -1,6 +1,6 @@
 //! The configuration of a simulation.
 
-use rumormill_contract::{Node, Protocol, Randomness};
+use rumormill_contract::{Bias, Node, Protocol, Randomness};
 
 use super::{Faults, Group, Network};
 
@@ -38,6 +38,8 @@ pub struct Setting<X: Protocol<u32>> {
     pub period: u64,
     /// The network between the nodes.
     pub network: Network,
+    /// The probability that a message which is not lost arrives twice. Each copy has a latency of its own.
+    pub duplicates: Bias,
     /// The crashes, churn and partitions.
     pub faults: Faults,
     /// The factory for new nodes, if faults start them.
@@ -86,7 +88,8 @@ impl<X: Protocol<u32>> Setting<X> {
     #[must_use]
     pub fn new(nodes: Vec<Node<u32, X>>, clock: Clock, period: u64, latency: u64) -> Self {
         let network = Network::sound(latency);
-        Self { nodes, clock, period, network, faults: Faults::default(), newcomer: None }
+        let faults = Faults::default();
+        Self { nodes, clock, period, network, duplicates: Bias::NEVER, faults, newcomer: None }
     }
 
     pub(crate) fn check(&self) -> Result<(), Refused> {

@@ -13,10 +13,14 @@ pub struct Tally {
     pub timers: u64,
     /// Requests that were handled.
     pub requests: u64,
+    /// Crashes that were reported to a neighbour.
+    pub reports: u64,
     /// Messages that were sent, counted once per destination.
     pub sent: u64,
     /// Messages that the network lost.
     pub lost: u64,
+    /// Messages that the network duplicated.
+    pub duplicated: u64,
     /// Messages that arrived at a node that had stopped.
     pub fell_flat: u64,
     /// How often a step exceeded one of its limits and had to skip work; see
@@ -33,10 +37,10 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// The total number of messages, timers and requests that the nodes have handled.
+    /// The total number of messages, timers, requests and reports that the nodes have handled.
     #[must_use]
     pub fn steps(&self) -> u64 {
-        self.messages + self.timers + self.requests
+        self.messages + self.timers + self.requests + self.reports
     }
 
     /// How often this fault had an effect: the number of messages dropped, nodes stopped or nodes

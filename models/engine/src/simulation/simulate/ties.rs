@@ -20,9 +20,13 @@ pub enum Ties {
 }
 
 impl Ties {
+    pub(super) fn has_ordered_links(self) -> bool {
+        self == Self::Drawn { ordered_links: true }
+    }
+
     /// The lane of a message, if it has one.
     pub(super) fn lane_of_message(self, from: u32, to: u32) -> Option<Lane> {
-        (self == Self::Drawn { ordered_links: true }).then_some(Lane::Link { from, to })
+        self.has_ordered_links().then_some(Lane::Link { from, to })
     }
 }
 

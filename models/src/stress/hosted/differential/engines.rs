@@ -10,6 +10,7 @@ use rumormill_engine::explore::Limits;
 use rumormill_engine::explore::PropertyKind::Always;
 use rumormill_engine::simulate::seeded;
 use rumormill_engine::stateright::NodeActor;
+use rumormill_engine::watch::Watch;
 use rumormill_engine::world::group;
 use stateright::actor::{ActorModel, Network};
 use stateright::{Checker, Expectation, Model};
@@ -27,11 +28,11 @@ pub(super) type Observation = Vec<Observed>;
 pub(super) type Check<P> = ClusterCheck<P, Random<P>>;
 
 /// No run has this many messages in flight.
-const NETWORK: usize = 40;
+pub(super) const NETWORK: usize = 40;
 /// The limit of a search with faults.
-const MAX_STATES: usize = 100_000;
+pub(super) const MAX_STATES: usize = 100_000;
 /// Each run has come to rest after this many rounds.
-const ROUNDS: u32 = 30;
+pub(super) const ROUNDS: u32 = 30;
 pub(super) const ROUND: Ticks = Ticks(100);
 
 pub(super) fn observe<P: Peer>(cluster: &ClusterState<'_, P, Random<P>>) -> Observation {
@@ -79,7 +80,9 @@ pub(super) struct Runs {
 }
 
 /// `None` if the search is too large for this test, or if its result says that it may miss states.
-fn explored_without_reservation(check: Check<ModelPeer>) -> Option<BTreeSet<Observation>> {
+pub(super) fn explored_without_reservation(
+    check: Check<ModelPeer>,
+) -> Option<BTreeSet<Observation>> {
     let log = Log::default();
     let limits = Limits { states: MAX_STATES, ..Limits::default() };
     let summary = match check.limits(limits).always("logs", log.property(true)).explore() {
@@ -92,8 +95,10 @@ fn explored_without_reservation(check: Check<ModelPeer>) -> Option<BTreeSet<Obse
 /// A random protocol, with its cluster and its requests.
 #[derive(Clone, Debug)]
 pub(super) struct Case {
-    seed: u32,
+    pub(super) seed: u32,
     pub(super) style: Style,
+    /// Whether timers have random durations.
+    has_ranges: bool,
     pub(super) nodes: u8,
     requests: Vec<(u8, u8)>,
     ordered_links: bool,
@@ -115,20 +120,33 @@ impl Case {
         let half = Bias::new(1, 2).expect("a probability");
         let loss_rate =
             if style.ignores_latency() || dice.below(3) == 0 { Bias::NEVER } else { half };
-        Self { seed, style, nodes, requests, ordered_links, loss_rate }
+        Self { seed, style, has_ranges: false, nodes, requests, ordered_links, loss_rate }
+    }
+
+    pub(super) fn with_ranges(seed: u32) -> Self {
+        Self { has_ranges: true, ..Self::new(seed) }
+    }
+
+    fn protocol<P: Peer>(&self) -> Random<P> {
+        Random::new(self.seed, self.style, self.has_ranges)
     }
 
     /// The check with the default faults.
-    fn with_faults<P: Peer>(&self) -> Check<P> {
-        let check = ClusterCheck::new(Random::new(self.seed, self.style));
+    pub(super) fn with_faults<P: Peer>(&self) -> Check<P> {
+        let check = ClusterCheck::new(self.protocol());
         check.nodes(self.nodes).requests(self.requests.clone()).requests_in_order(true)
     }
 
     /// The check without faults, which all engines but `stress` can run.
     pub(super) fn faultless<P: Peer>(&self) -> Check<P> {
+        self.ignoring_durations().round_length(ROUND)
+    }
+
+    /// The check without faults, in whose lockstep each timer fires in the next round.
+    pub(super) fn ignoring_durations<P: Peer>(&self) -> Check<P> {
         let check = self.with_faults().cold_start(false).false_suspicions(false).loss(false);
         let check = check.restarts(0).duplicates(0).ordered_links(self.ordered_links);
-        check.round_length(ROUND).max_rounds(ROUNDS)
+        check.max_rounds(ROUNDS)
     }
 
     pub(super) fn explored(&self) -> BTreeSet<Observation> {
@@ -168,7 +186,7 @@ impl Case {
 
     /// What stateright reaches with the nodes as its actors. The ends are its terminal states.
     pub(super) fn as_actors(&self) -> Runs {
-        let nodes = group(self.nodes, &Random::<ModelPeer>::new(self.seed, self.style));
+        let nodes = group(self.nodes, &self.protocol::<ModelPeer>());
         let actors = (0..).zip(nodes).map(|(me, node)| {
             let requests = self.requests.iter().filter(|it| it.0 == me).map(|it| it.1);
             NodeActor::new(node).requests(requests)
@@ -223,11 +241,12 @@ impl Case {
     /// address after the first request.
     pub(super) fn hosted(&self, runs: u64, moves: bool) -> Runs {
         let log = Log::default();
-        let protocol = Random::<SocketPeer>::new(self.seed, self.style);
+        let protocol = self.protocol::<SocketPeer>();
         let target = Typed {
             start: Start::new(move |_| protocol.clone()),
             requests: self.requests.clone(),
             properties: vec![ClusterProperty::new("logs", Always, log.property(true))],
+            watch: Watch::default(),
             calls: Calls::default(),
         };
         let run = |seed| {

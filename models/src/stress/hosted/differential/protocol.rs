@@ -4,7 +4,12 @@ use rumormill_contract::{Context, Peer, Protocol, Randomness, Ticks, wire_by_ser
 use rumormill_engine::simulate::seeded;
 use serde::{Deserialize, Serialize};
 
+/// No run has more messages. With `Style::Races`, each of two nodes has two bursts of three, and four timers.
+pub(super) const MAX_MESSAGES: f64 = 20.0;
 const VALUES: u32 = 4;
+const DURATIONS: [u32; 4] = [60, 100, 200, 250];
+/// Two pairs of ranges that overlap. The second pair also crosses the end of the first round.
+const RANGES: [[u32; 2]; 4] = [[0, 3], [2, 4], [98, 102], [100, 101]];
 /// The timer that only sets itself again.
 const IDLE_TIMER: u8 = 9;
 /// A node gives no more notices than this, which is within the limit of an actor.
@@ -35,7 +40,7 @@ impl Style {
 /// The part of a node's state that the engines are compared on.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Observed {
-    value: u8,
+    pub(super) value: u8,
     /// The number of reactions that have sent a message or set a timer. It is limited, so that each run ends.
     reactions: u8,
     /// The number of addresses from which a message has had an effect.
@@ -49,6 +54,8 @@ pub(super) struct Observed {
 pub(super) struct Random<P: Peer> {
     seed: u32,
     style: Style,
+    /// Whether timers have random durations. A request then also sets two alarms.
+    has_ranges: bool,
     senders: Vec<P>,
     pub(super) observed: Observed,
 }
@@ -69,8 +76,8 @@ enum Input {
 type Cx<'a, P> = Context<'a, P, Random<P>>;
 
 impl<P: Peer> Random<P> {
-    pub(super) fn new(seed: u32, style: Style) -> Self {
-        Self { seed, style, senders: Vec::new(), observed: Observed::default() }
+    pub(super) fn new(seed: u32, style: Style, has_ranges: bool) -> Self {
+        Self { seed, style, has_ranges, senders: Vec::new(), observed: Observed::default() }
     }
 
     /// The source of the choices that define the reaction to this input in the present state.
@@ -122,9 +129,19 @@ impl<P: Peer> Random<P> {
         }
         let timer = dice.below(2) as u8;
         match dice.below(5) {
-            0 => context.set_timer(duration(dice), timer),
+            0 => self.set_timer(context, dice, timer),
             1 => context.cancel_timer(timer),
             _ => {}
+        }
+    }
+
+    fn set_timer(&self, context: &mut Cx<'_, P>, dice: &mut impl Randomness, timer: u8) {
+        let choice = dice.below(4) as usize;
+        if self.has_ranges {
+            let [min, max] = RANGES[choice].map(Ticks);
+            context.set_timer_between(min, max, timer);
+        } else {
+            context.set_timer(Ticks(DURATIONS[choice]), timer);
         }
     }
 
@@ -143,10 +160,6 @@ fn send_by_position<P: Peer>(context: &mut Cx<'_, P>, dice: &mut impl Randomness
     context.send(message, receiver.as_slice());
 }
 
-fn duration(dice: &mut impl Randomness) -> Ticks {
-    Ticks([60, 100, 200, 250][dice.below(4) as usize])
-}
-
 impl<P: Peer> Protocol<P> for Random<P> {
     type Message = Message;
     type Timer = u8;
@@ -161,7 +174,7 @@ impl<P: Peer> Protocol<P> for Random<P> {
             Style::Bursts | Style::Token => 0,
         };
         for timer in 0..timers as u8 {
-            context.set_timer(duration(dice), timer);
+            self.set_timer(context, dice, timer);
         }
         if self.style != Style::Alarms && dice.below(3) == 0 {
             context.set_timer(Ticks(100), IDLE_TIMER);
@@ -173,6 +186,9 @@ impl<P: Peer> Protocol<P> for Random<P> {
         match self.style {
             Style::Races => self.race(context, dice),
             Style::Token => self.pass_token(context, dice),
+            Style::Alarms if self.has_ranges => {
+                [4, 5].into_iter().for_each(|timer| self.set_timer(context, dice, timer));
+            }
             Style::Alarms => {}
             Style::Bursts => {
                 let messages = if request == 0 { 2 + dice.below(2) as u8 } else { 1 };

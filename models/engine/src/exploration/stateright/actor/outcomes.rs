@@ -11,6 +11,7 @@ use super::ActorState;
 use crate::ModelPeer;
 use crate::draws::every_branch;
 use crate::world::nodes::orders::reorder_view;
+use crate::world::nodes::ranges::Shortest;
 
 /// The effects of a step, in a form that does not show the order of the view.
 #[derive(PartialEq)]
@@ -71,7 +72,7 @@ fn in_order<X: Protocol<ModelPeer>>(
     let branches = every_branch(|random| {
         let mut node = before.clone();
         let mut effects = Effects::new();
-        node.handle(event.clone(), random, &mut effects);
+        node.handle(event.clone(), &mut Shortest::new(random), &mut effects);
         let orders = BTreeSet::from([node.neighborhood.peers().into()]);
         reorder_view(&mut node.neighborhood, &[]);
         Outcome { node, output: output(effects, timers_before(state, event)), orders }

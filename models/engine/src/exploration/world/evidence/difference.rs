@@ -17,10 +17,10 @@ pub(crate) fn by_result(outcomes: &[Outcome]) -> Results {
     outcomes.iter().map(result).collect()
 }
 
-/// The first part in which two values of one type differ.
+/// A part in which two values of one type differ.
 #[derive(PartialEq, Eq, Debug)]
 pub struct Difference {
-    /// The type and its field, such as `Neighborhood.peers`.
+    /// The path of the field, such as `Neighborhood.peers`.
     pub(crate) field_path: String,
     /// The value of that field on each side, as text.
     pub(crate) values: [String; 2],
@@ -41,6 +41,13 @@ impl Difference {
 
 /// A line for each innermost named field that differs, such as `name.field: 1 → 2`.
 pub fn changed_fields(name: &str, before: &dyn Debug, after: &dyn Debug) -> Vec<String> {
+    let line =
+        |Difference { field_path, values: [old, new] }| format!("{field_path}: {old} → {new}");
+    differences(name, before, after).into_iter().map(line).collect()
+}
+
+/// Each innermost named field that differs. The paths of the fields begin with `name`.
+pub(super) fn differences(name: &str, before: &dyn Debug, after: &dyn Debug) -> Vec<Difference> {
     let texts = [before, after].map(|value| format!("{value:#?}"));
     let [before, after] = texts.each_ref().map(|text| text.split('\n').collect::<Vec<_>>());
     changes(name, &before, &after)
@@ -59,14 +66,15 @@ fn leaves(path: &str, lines: &[&str]) -> Vec<(String, String)> {
     parts.into_iter().flat_map(|(name, lines)| leaves(&format!("{path}.{name}"), lines)).collect()
 }
 
-fn changes(path: &str, before: &[&str], after: &[&str]) -> Vec<String> {
+fn changes(path: &str, before: &[&str], after: &[&str]) -> Vec<Difference> {
     if before == after {
         return Vec::new();
     }
     let (old, new) = (fields(before), fields(after));
     let has_same_fields = old.iter().map(|it| it.0).eq(new.iter().map(|it| it.0));
     if old.is_empty() || before[0] != after[0] || !has_same_fields {
-        return vec![format!("{path}: {} → {}", value_at(before, 0), value_at(after, 0))];
+        let values = [before, after].map(|lines| value_at(lines, 0));
+        return vec![Difference { field_path: path.into(), values }];
     }
     let pairs = old.into_iter().zip(new);
     pairs.flat_map(|((name, old), (_, new))| changes(&format!("{path}.{name}"), old, new)).collect()

@@ -107,7 +107,7 @@ pub(crate) fn trace_of<X: Protocol<ModelPeer>>(
         let ExecutionStep::Acted { node, handled, torn: false, .. } = step else { continue };
         let number = beginning.iter().position(|other| other.me() == *node);
         let Some(node) = number.map(|number| number as u32) else { continue };
-        for Handled { event, draws, effects } in handled {
+        for Handled { event, draws, effects, .. } in handled {
             let (event, draws) = (Cow::Borrowed(event), Cow::Borrowed(&draws[..]));
             Record::Step { node, event, draws, effects: effects.clone() }.write(&mut trace);
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
 
 use super::difference::innermost_fields;
+use super::listing::OBSERVED;
 use crate::world::Engine;
 use crate::world::nodes::machines::Machines;
 
@@ -25,19 +26,27 @@ pub struct Growth {
 }
 
 impl Growth {
-    /// The growing field with the most values among all local states so far.
+    /// The growing field with the most values among all local states of a hosted world so far.
     pub(crate) fn of_all(machines: &dyn Machines) -> Option<Self> {
-        let count = machines.locals();
-        let sample = (0..count as u32).step_by(count.div_ceil(SAMPLE).max(1));
-        Self::among(machines, &Vec::from_iter(sample))
+        Self::among(machines, &sample(machines))
     }
 
     /// Like [`of_all`](Self::of_all), for these local states, oldest first.
     pub(crate) fn among(machines: &dyn Machines, locals: &[u32]) -> Option<Self> {
+        Self::find(machines, locals, OBSERVED)
+    }
+
+    /// Like [`among`](Self::among), for a world whose reports give this name to the application's state.
+    fn find(machines: &dyn Machines, locals: &[u32], application: &str) -> Option<Self> {
         let mut fields = BTreeMap::<String, History>::new();
         for (index, local) in locals.iter().enumerate() {
             let is_late = 2 * index >= locals.len();
-            for (field, value) in innermost_fields("state", machines.parts(*local).protocol) {
+            let parts = machines.parts(*local);
+            let mut values = innermost_fields("state", parts.protocol);
+            if parts.shows_application() {
+                values.extend(innermost_fields(application, parts.application));
+            }
+            for (field, value) in values {
                 fields.entry(field).or_default().add(value, is_late);
             }
         }
@@ -50,6 +59,12 @@ impl Growth {
     pub(crate) fn suffix(find: impl Fn() -> Option<Self>) -> impl fmt::Display {
         fmt::from_fn(move |f| find().map_or(Ok(()), |growth| write!(f, "; {growth}")))
     }
+}
+
+/// Evenly spaced local states, oldest first.
+fn sample(machines: &dyn Machines) -> Vec<u32> {
+    let count = machines.locals();
+    (0..count as u32).step_by(count.div_ceil(SAMPLE).max(1)).collect()
 }
 
 /// The values that a field has had, as text.
@@ -102,6 +117,7 @@ impl fmt::Display for Growth {
 impl Engine {
     /// The field that keeps growing in the searches of this world, if there is one.
     pub fn growth(&self) -> Option<Growth> {
-        Growth::of_all(&self.steps().machines)
+        let machines = &self.steps().machines;
+        Growth::find(machines, &sample(machines), self.application_name())
     }
 }

@@ -5,6 +5,8 @@
 //! disappear in the *fair world*: the same model with a scheduler that starves no message, timer or
 //! request.
 
+mod stuck;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -14,7 +16,7 @@ use super::explain::InternedStep;
 use super::reconstruct::{IdleTimers, InternedExecution};
 use super::render::lines;
 use crate::ModelPeer;
-use crate::world::nodes::machines::Value;
+use crate::world::nodes::machines::{LocalParts, Value};
 use crate::world::transitions::state::Flight;
 use crate::world::{Engine, ExecutionError, Fault, State, WorldError};
 
@@ -28,11 +30,14 @@ pub struct Listing {
     pub changes: Vec<Vec<String>>,
     /// The views after each step. The list is empty unless the protocol keeps its own views.
     pub views: Vec<Views>,
-    /// The final states of the nodes.
+    /// The heading of `states`, if they show where a hosted protocol fails a liveness property.
+    pub stuck: Option<&'static str>,
+    /// The final states of the nodes. A stuck state also has its timers, its messages, and the fields that
+    /// still change.
     pub states: Vec<String>,
     /// Caveats and hints, which are printed last.
     pub notes: Vec<String>,
-    /// Further notes, on the steps that an assumption about the network would rule out.
+    /// Further notes on a violated invariant: the steps that an assumption about the network would rule out.
     pub races: Vec<String>,
 }
 
@@ -41,7 +46,7 @@ pub type Views = BTreeMap<ModelPeer, Vec<ModelPeer>>;
 
 /// What an execution is evidence of. This decides which hints follow it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Evidence {
+pub enum Evidence<'a> {
     /// A run that reaches a wanted state.
     Witness,
     /// The violation of a property that assumes no fairness.
@@ -50,9 +55,13 @@ pub enum Evidence {
     FairCounterexample,
     /// The violation of a property that holds in the fair world.
     Starvation,
-    /// A run to a state from which the nodes cannot converge.
-    Trap,
+    /// A run to a state from which the nodes cannot converge. The encoded states have all combinations of node
+    /// states that can follow.
+    Trap(&'a [Vec<u8>]),
 }
+
+/// The name of the application's state in the worlds of `ClusterCheck`, where it holds the user's observers.
+pub(super) const OBSERVED: &str = "observed";
 
 const HOLDS_IF_FAIR: &str = "  help: the property fails only if a message, a timer or a request is \
     starved; it holds in `World::builder(setting).fair()`";
@@ -72,31 +81,35 @@ impl Engine {
         &self,
         classes: &[&[u8]],
         back_to: Option<usize>,
-        evidence: Evidence,
+        evidence: Evidence<'_>,
     ) -> Result<Listing, ExecutionError> {
         let execution = self.execution_through(classes, back_to, IdleTimers::All)?;
         let mut notes = self.caveats(&execution, evidence)?;
-        let mut races = Vec::new();
+        let mut listing = self.listing(&execution)?;
         if let Some(hosting) = self.rules.hosting {
             notes.extend(self.moved_nodes(&execution.end));
             match evidence {
                 Evidence::FairCounterexample if back_to.is_none() => {
+                    self.show_rest(&mut listing, &execution.end);
                     notes.push(if hosting.is_overlay { OVERLAY_AT_REST } else { AT_REST }.into());
                 }
-                Evidence::Trap => notes.push(TRAPPED.into()),
+                Evidence::FairCounterexample => self.show_cycle(&mut listing, &execution),
+                Evidence::Trap(future) => {
+                    self.show_trap(&mut listing, &execution.end, future);
+                    notes.push(TRAPPED.into());
+                }
                 Evidence::Counterexample if !hosting.loss => {
                     notes.extend(execution.end.flights.iter().map(|it| self.still_in_flight(*it)));
                 }
                 _ => {}
             }
             notes.extend(hosting.assumptions.lines());
-            if matches!(evidence, Evidence::Counterexample | Evidence::FairCounterexample) {
+            if evidence == Evidence::Counterexample {
                 let steps = self.render_steps(&execution.happened)?;
-                let refutes_liveness = matches!(evidence, Evidence::FairCounterexample);
-                races = hosting.races(&steps, execution.back_to, refutes_liveness);
+                listing.races = hosting.races(&steps);
             }
         }
-        Ok(Listing { notes, races, ..self.listing(&execution)? })
+        Ok(Listing { notes, ..listing })
     }
 
     /// Builds the listing of an execution, without caveats.
@@ -111,6 +124,7 @@ impl Engine {
             lines,
             changes: execution.happened.iter().map(|step| self.changes(step)).collect(),
             views: self.views_after_each(&execution.happened),
+            stuck: None,
             states: self.states(&execution.end),
             notes: Vec::new(),
             races: Vec::new(),
@@ -144,7 +158,7 @@ impl Engine {
     fn caveats(
         &self,
         execution: &InternedExecution,
-        evidence: Evidence,
+        evidence: Evidence<'_>,
     ) -> Result<Vec<String>, WorldError> {
         let steps = self.render_steps(&execution.happened)?;
         // Look for starved timers only in models that are not built by `ClusterCheck`. It gives no
@@ -178,9 +192,15 @@ impl Engine {
         [
             changed_fields("state", before.protocol, after.protocol),
             changed_fields("view", &before.view, &after.view),
-            changed_fields("application", before.application, after.application),
+            changed_fields(self.application_name(), before.application, after.application),
         ]
         .concat()
+    }
+
+    /// What a report calls the state that the world keeps beside each node's protocol.
+    pub(super) fn application_name(&self) -> &'static str {
+        // Only the world of `ClusterCheck::exact` has a limit on rounds.
+        if self.is_hosted() || self.rules.round_limit.is_some() { OBSERVED } else { "application" }
     }
 
     /// Describes the state of each node. Uninformative parts are omitted, such as a view of all
@@ -201,14 +221,21 @@ impl Engine {
             if shows_view {
                 text += &format!("; view {:?}", parts.view);
             }
-            if size_of_val(parts.application) > 0 {
-                text += &format!("; application {:?}", parts.application);
+            if parts.shows_application() {
+                text += &format!("; {} {:?}", self.application_name(), parts.application);
             }
             if !summary.alive {
                 text += if summary.started { "; crashed" } else { "; not started" };
             }
             (summary.me.to_string(), text)
         }))
+    }
+}
+
+impl LocalParts<'_> {
+    /// Whether the application has a state. In a `ClusterCheck` without observers, it prints as nothing.
+    pub(super) fn shows_application(&self) -> bool {
+        size_of_val(self.application) > 0 && !format!("{:?}", self.application).is_empty()
     }
 }
 
@@ -219,6 +246,9 @@ impl fmt::Display for Listing {
             for change in self.changes.get(index).filter(|_| f.alternate()).into_iter().flatten() {
                 write!(f, "\n       {change}")?;
             }
+        }
+        if let Some(heading) = self.stuck {
+            write!(f, "\n  {heading}:")?;
         }
         self.states
             .iter()

@@ -7,8 +7,10 @@ use rumormill_contract::{Change, Draw, Effect, Event, Protocol, Ticks};
 
 use super::explain::InternedStep;
 use crate::ModelPeer;
+use crate::durations::Span;
 use crate::lists::mapped;
 use crate::world::hosted::PeerList;
+use crate::world::nodes::ranges::Ranges;
 use crate::world::{Envelope, ExecutionStep, Handled, NodeInput, Partition};
 
 /// An [`ExecutionStep`] with its values rendered as text.
@@ -43,6 +45,7 @@ pub(crate) struct Step {
     view: Option<PeerList>,
     draws: Vec<Draw>,
     pub(crate) effects: Vec<RenderedEffect>,
+    ranges: Ranges,
 }
 
 /// The event that a handler was called with.
@@ -186,7 +189,9 @@ fn render_event<X: Protocol<ModelPeer>>(handled: &Handled<X>) -> Step {
         Effect::Notify(notice) => RenderedEffect::Notify(debug_text(notice)),
     };
     let effects = mapped(&handled.effects, effect);
-    Step { cause: Cause::of(&handled.event), view: None, draws: handled.draws.clone(), effects }
+    let ranges = handled.ranges.clone();
+    let draws = ranges.without_durations(&handled.draws);
+    Step { cause: Cause::of(&handled.event), view: None, draws, effects, ranges }
 }
 
 fn describe_message(envelope: &Envelope<String>, fate: &str) -> String {
@@ -214,7 +219,7 @@ impl Acted {
         line
     }
 
-    fn describe_event(&self, Step { cause, view, draws, effects }: &Step) -> String {
+    fn describe_event(&self, Step { cause, view, draws, effects, ranges }: &Step) -> String {
         let mut line = cause.describe(self.node, self.from);
         if let Some(view) = view {
             let _ = write!(line, ", with the view {:?}", &view[..]);
@@ -223,8 +228,8 @@ impl Acted {
             let draws: Vec<_> = draws.iter().map(describe_draw).collect();
             let _ = write!(line, "; it draws {}", draws.join(", then "));
         }
-        for effect in effects {
-            let _ = write!(line, "; {}", describe_effect(effect));
+        for (position, effect) in effects.iter().enumerate() {
+            let _ = write!(line, "; {}", describe_effect(effect, position, ranges));
         }
         line
     }
@@ -240,12 +245,17 @@ fn describe_draw(draw: &Draw) -> String {
     }
 }
 
-fn describe_effect(effect: &RenderedEffect) -> String {
+fn describe_effect(effect: &RenderedEffect, position: usize, ranges: &Ranges) -> String {
     match effect {
         RenderedEffect::Send { to, message } => format!("sends {message} to {to:?}"),
         RenderedEffect::Arm { timer, after } => {
-            let plural = if after.0 == 1 { "" } else { "s" };
-            format!("sets {timer} in {} tick{plural}", after.0)
+            let Span { shortest: Ticks(shortest), longest: Ticks(longest) } =
+                ranges.span(position, *after);
+            match longest {
+                _ if shortest < longest => format!("sets {timer} in {shortest} to {longest} ticks"),
+                1 => format!("sets {timer} in 1 tick"),
+                _ => format!("sets {timer} in {longest} ticks"),
+            }
         }
         RenderedEffect::Disarm(timer) => format!("cancels {timer}"),
         RenderedEffect::Notify(notice) => format!("notifies {notice}"),

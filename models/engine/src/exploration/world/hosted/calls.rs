@@ -5,12 +5,7 @@
 //! calls in the cluster had already been answered when this call began. Linearizability depends
 //! only on this ordering, so the state stores nothing else about the timing of calls.
 
-use rumormill_contract::{CallId, Effect, Protocol};
 use serde::{Deserialize, Serialize};
-
-use super::{HostedNode, Input};
-use crate::ModelPeer;
-use crate::world::Application;
 
 /// The maximum number of calls. One step of a node handles at most 16 events. The first event may
 /// answer all calls at once, and recording each answer takes one more event.
@@ -27,22 +22,4 @@ pub struct Call<N> {
     pub is_waiting: bool,
     /// The answer, once the call has one.
     pub answer: Option<N>,
-}
-
-/// The modelled application, which watches a node's notices. If a notice answers a call, the
-/// application hands it back to the node as `Input::Answer`, so that the node records the answer.
-pub struct Caller<X: Protocol<ModelPeer>>(pub fn(&X::Notice) -> Option<CallId>);
-
-impl<X: Protocol<ModelPeer>> Application<HostedNode<X>> for Caller<X> {
-    type State = ();
-
-    fn on_effect(
-        &self,
-        _: ModelPeer,
-        (): &mut (),
-        effect: &Effect<'_, ModelPeer, HostedNode<X>>,
-    ) -> Vec<Input<X>> {
-        let Effect::Notify(notice) = effect else { return Vec::new() };
-        Vec::from_iter(self.0(notice).map(|call| Input::Answer(call, notice.clone())))
-    }
 }

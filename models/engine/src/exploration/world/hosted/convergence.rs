@@ -44,14 +44,13 @@ pub struct Divergence {
 }
 
 /// How a [`Divergence`] goes on after its last state.
-#[derive(Clone, Copy)]
 pub enum Ending {
     /// Nothing more has to happen.
     Rest,
     /// The run returns to the state with this index, and repeats from there.
     Cycle(usize),
-    /// No continuation converges.
-    Trap,
+    /// No continuation converges. The encoded starts have all combinations of node states that can follow.
+    Trap(Vec<Vec<u8>>),
 }
 
 /// A counterexample that turns up while the starts are collected.

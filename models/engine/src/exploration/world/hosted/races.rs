@@ -1,5 +1,5 @@
-//! Finds the steps of a counterexample that an assumption would rule out: a timer that fires early, and a message
-//! that overtakes another.
+//! Finds the steps of an invariant's counterexample that an assumption would rule out: a timer that fires early,
+//! and a message that overtakes another.
 //!
 //! If the network may lose messages, each message that the run never delivers counts as lost at once. So such a
 //! message makes no timer early, and no other message overtakes it.
@@ -27,34 +27,23 @@ enum Event<'a> {
     Fire { node: ModelPeer, timer: &'a str },
 }
 
-/// The events of a run, each with the index of its step. A cycle is taken three times, so that its second pass has
-/// both a past and a future.
+/// The events of a run, each with the index of its step.
 struct Timeline<'a> {
     events: Vec<(usize, Event<'a>)>,
-    /// The index of each step in the run as it is printed.
-    printed: Vec<usize>,
     may_lose: bool,
 }
 
 impl Hosting {
     /// A line for each assumption that would rule out a step of this counterexample.
-    pub(crate) fn races(
-        &self,
-        steps: &[RenderedStep],
-        back_to: Option<usize>,
-        refutes_liveness: bool,
-    ) -> Vec<String> {
-        let cycle = back_to.unwrap_or(steps.len())..steps.len();
-        let printed = Vec::from_iter((0..steps.len()).chain(cycle.clone()).chain(cycle.clone()));
-        let numbered = printed.iter().enumerate();
-        let events = numbered
-            .flat_map(|(at, step)| events(&steps[*step]).into_iter().map(move |it| (at, it)));
-        let timeline = Timeline { events: events.collect(), printed, may_lose: self.loss };
+    pub(crate) fn races(&self, steps: &[RenderedStep]) -> Vec<String> {
+        let numbered = steps.iter().enumerate();
+        let events =
+            numbered.flat_map(|(at, step)| events(step).into_iter().map(move |it| (at, it)));
+        let timeline = Timeline { events: events.collect(), may_lose: self.loss };
 
         let mut lines = Vec::new();
         if self.assumptions.delays != Delays::Short {
-            let second_pass = steps.len()..steps.len() + cycle.len();
-            lines.extend(timeline.advise_on_timers(second_pass, refutes_liveness));
+            lines.extend(timeline.advise_on_timers());
         }
         if !self.assumptions.ordered_links {
             lines.extend(timeline.advise_on_links());
@@ -100,44 +89,26 @@ fn events(step: &RenderedStep) -> Vec<Event<'_>> {
 }
 
 impl Timeline<'_> {
-    /// `second_pass` has the steps of the cycle's second pass. An early timer there recurs for ever.
-    ///
-    /// A protocol that never recovers from one early timer has a bug, which `Delays::Short` would only hide.
-    fn advise_on_timers(
-        &self,
-        second_pass: Range<usize>,
-        refutes_liveness: bool,
-    ) -> Option<String> {
-        let early = self.early_timers();
-        let first = early.first().filter(|at| **at < second_pass.start);
-        let (at, advice) = match early.iter().find(|at| second_pass.contains(at)) {
-            Some(at) => (at, "`delays(Delays::EventuallyShort)` rules out this run"),
-            None if refutes_liveness => {
-                (first?, "that also happens in a real network, so the protocol must recover")
-            }
-            None => {
-                (first?, "`delays(Delays::Short)` rules out this run, but no real network does")
-            }
-        };
+    fn advise_on_timers(&self) -> Option<String> {
         Some(format!(
-            "  note: in step {}, a timer fires before the messages in flight have arrived; {advice}",
-            self.printed[*at] + 1
+            "  note: in step {}, a timer fires before the messages in flight have arrived; \
+             `delays(Delays::Short)` rules out this run, but no real network does",
+            self.first_early_timer()? + 1
         ))
     }
 
     fn advise_on_links(&self) -> Option<String> {
         Some(format!(
             "  note: in step {}, a message arrives out of order; `ordered_links(true)` rules out this run",
-            self.printed[self.first_out_of_order()?] + 1
+            self.first_out_of_order()? + 1
         ))
     }
 
-    /// The steps in which a timer fires, although the network has not been empty since the timer was set.
-    fn early_timers(&self) -> Vec<usize> {
+    /// The first step in which a timer fires, although the network has not been empty since the timer was set.
+    fn first_early_timer(&self) -> Option<usize> {
         let flights = self.flights();
         let is_busy_after = |at: usize| flights.iter().any(|flight| flight.contains(&at));
         let mut waiting_since = BTreeMap::new();
-        let mut early = Vec::new();
         for &(at, event) in &self.events {
             match event {
                 Event::Set { node, timer, waits } => {
@@ -145,14 +116,14 @@ impl Timeline<'_> {
                 }
                 Event::Fire { node, timer } => {
                     let since = waiting_since.remove(&(node, timer)).flatten();
-                    early.extend(
-                        since.is_some_and(|since| (since..at).all(is_busy_after)).then_some(at),
-                    );
+                    if since.is_some_and(|since| (since..at).all(is_busy_after)) {
+                        return Some(at);
+                    }
                 }
                 _ => {}
             }
         }
-        early
+        None
     }
 
     /// For each message that keeps the network busy, the steps after which it does so.

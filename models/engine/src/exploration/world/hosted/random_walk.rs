@@ -34,7 +34,7 @@ const END_ONE_IN: u32 = 4;
 pub struct WalkCounts {
     /// The walks that were run.
     pub walks: u64,
-    /// Their steps.
+    /// The steps of all walks.
     pub steps: u64,
     /// The messages that were lost.
     pub losses: u64,

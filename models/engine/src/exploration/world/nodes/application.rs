@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use std::hash::Hash;
 
 use rumormill_contract::rumor::{Notice, Rumor};
-use rumormill_contract::{Effect, Protocol, as_set};
+use rumormill_contract::{Effect, Event, Node, Protocol, as_set};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +37,30 @@ pub trait Application<X: Protocol<ModelPeer>>: Send + Sync + 'static {
         state: &mut Self::State,
         effect: &Effect<'_, ModelPeer, X>,
     ) -> Vec<X::Request>;
+
+    /// The state for a node before its first step.
+    fn initial(&self) -> Self::State {
+        Self::State::default()
+    }
+
+    /// Called after each event of a node, before [`on_effect`](Self::on_effect). `nodes` has the node before and
+    /// after the event.
+    fn on_step(
+        &self,
+        state: &mut Self::State,
+        nodes: [&Node<ModelPeer, X>; 2],
+        event: &Event<ModelPeer, X>,
+        effects: &[Effect<'_, ModelPeer, X>],
+    ) {
+        let _ = (state, nodes, event, effects);
+    }
+
+    /// The state for a node that recovers from a crash; by default, the initial one. `nodes` has the node at its
+    /// crash, and its next incarnation.
+    fn on_recovery(&self, state: &Self::State, nodes: [&Node<ModelPeer, X>; 2]) -> Self::State {
+        let _ = (state, nodes);
+        self.initial()
+    }
 }
 
 /// No application: no requests and no state.

@@ -6,6 +6,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::ModelPeer;
+use crate::durations::Span;
 use crate::renaming::sorted;
 
 /// The local state of a node: its protocol, timers and application.
@@ -42,9 +43,10 @@ pub struct Armed<T> {
 /// The moment at which a timer fires within its lockstep round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub(crate) struct Deadline {
-    pub(crate) tick: u32,
-    /// The number of timers with this deadline that were armed earlier. `None` for a timer with jitter, which
-    /// fires at a random moment before `tick`.
+    /// The ticks at which the timer can be due. A tick is drawn only when the timers of the round are ordered.
+    pub(crate) ticks: Span,
+    /// Orders the timers that can be due at the same tick: the one that was armed later has the higher rank. `None`
+    /// for a timer with jitter, which fires at a random moment before its tick.
     pub(crate) rank: Option<u8>,
 }
 
@@ -59,22 +61,22 @@ impl<T> Armed<T> {
         Armed { timer, earliest: self.earliest, latest: self.latest, deadline: self.deadline }
     }
 
-    /// The timer's rank, if the timer has exactly this round and this deadline.
-    fn rank_at(&mut self, round: u32, tick: u32) -> Option<&mut u8> {
-        let deadline = self.deadline.as_mut().filter(|it| it.tick == tick)?;
-        deadline.rank.as_mut().filter(|_| self.earliest == round)
+    fn rank(&self) -> Option<u8> {
+        self.deadline?.rank
     }
-}
 
-impl<X: Protocol<ModelPeer>, S: Default> Local<X, S> {
-    /// A node that has not started.
-    pub(crate) fn unstarted(node: Node<ModelPeer, X>) -> Self {
-        let (application, timers) = (S::default(), Vec::new());
-        Self { node, alive: false, started: false, application, timers }
+    /// The timer's rank, if the timer can be due in this round at one of these ticks.
+    fn rank_among(&self, round: u32, ticks: Span) -> Option<u8> {
+        self.deadline.filter(|it| self.earliest == round && it.ticks.overlaps(ticks))?.rank
     }
 }
 
 impl<X: Protocol<ModelPeer>, S> Local<X, S> {
+    /// A node that has not started.
+    pub(crate) fn unstarted(node: Node<ModelPeer, X>, application: S) -> Self {
+        Self { node, alive: false, started: false, application, timers: Vec::new() }
+    }
+
     /// The timers that are armed, ascending.
     pub fn timers(&self) -> impl Iterator<Item = X::Timer> {
         self.timers.iter().map(|armed| armed.timer)
@@ -97,10 +99,9 @@ impl<X: Protocol<ModelPeer>, S> Local<X, S> {
 
     pub(crate) fn arm(&mut self, mut armed: Armed<X::Timer>) {
         self.disarm(armed.timer);
-        if let Some(Deadline { tick, rank: Some(rank) }) = &mut armed.deadline {
-            for earlier in &mut self.timers {
-                *rank += u8::from(earlier.rank_at(armed.earliest, *tick).is_some());
-            }
+        if let Some(Deadline { ticks, rank: Some(rank) }) = &mut armed.deadline {
+            let earlier = self.timers.iter().filter_map(|it| it.rank_among(armed.earliest, *ticks));
+            *rank = earlier.max().map_or(0, |highest| highest + 1);
         }
         let index = self.timers.partition_point(|known| known.timer < armed.timer);
         self.timers.insert(index, armed);
@@ -114,14 +115,14 @@ impl<X: Protocol<ModelPeer>, S> Local<X, S> {
 
     /// Disarms the timer with this index. The timers behind it move up, so that equal orders are equal states.
     pub(crate) fn take_timer(&mut self, index: usize) -> X::Timer {
-        let Armed { timer, earliest, deadline, .. } = self.timers.remove(index);
-        if let Some(Deadline { tick, rank: Some(gap) }) = deadline {
-            for other in &mut self.timers {
-                if let Some(rank) = other.rank_at(earliest, tick) {
-                    *rank -= u8::from(*rank > gap);
-                }
+        let taken = self.timers.remove(index);
+        if taken.rank().is_some() {
+            let others = std::mem::take(&mut self.timers);
+            for rank in 0..=others.len() as u8 {
+                let of_rank = others.iter().filter(|it| it.rank().unwrap_or(0) == rank);
+                of_rank.for_each(|armed| self.arm(*armed));
             }
         }
-        timer
+        taken.timer
     }
 }

@@ -39,12 +39,12 @@ impl Order {
 /// What a model does with an order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Treatment {
-    /// It keeps one order.
+    /// The model keeps one order.
     #[default]
     Kept,
-    /// It keeps one order, and tries each step in the others.
+    /// The model keeps one order, and tries each step in the others.
     Watched,
-    /// It draws the order at random.
+    /// The model draws the order at random.
     Drawn,
 }
 
@@ -129,7 +129,7 @@ impl Steps {
         }
         let mut results = permutations(&peers).into_iter().map(|order| {
             let outcomes = self.machines.outcomes_in_order(local, input, &order);
-            outcomes.map(|it| by_result(&merge(it)))
+            outcomes.and_then(merge).map(|it| by_result(&it))
         });
         let first = results.next();
         if results.any(|other| Some(other) != first) {

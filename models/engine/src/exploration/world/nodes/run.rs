@@ -3,12 +3,17 @@
 //! A step begins with one event, such as a message. The modelled application may respond to the
 //! node's output with requests, which the node handles within the same step.
 
-use rumormill_contract::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorder, Ticks};
+use std::borrow::Cow;
+
+use rumormill_contract::{
+    Draw, Effect, Effects, Event, Node, Protocol, Randomness, Recorder, Ticks,
+};
 
 use super::application::Application;
 use super::local::{Armed, Deadline, Local};
+use super::ranges::{Ranges, Shortest};
 use crate::ModelPeer;
-use crate::durations::{draw_round, rounds_of, tick_in_round};
+use crate::durations::{Span, draw_jitter, rounds_of};
 use crate::lists::mapped;
 use crate::world::Scheduler;
 use crate::world::transitions::assumptions::Assumptions;
@@ -20,8 +25,9 @@ pub struct Handled<X: Protocol<ModelPeer>> {
     pub event: Event<ModelPeer, X>,
     /// The random choices that the handler made.
     pub draws: Vec<Draw>,
-    /// The effects of the handler.
+    /// The effects of the handler. A timer with a random duration has its shortest one here.
     pub effects: Vec<Effect<'static, ModelPeer, X>>,
+    pub(crate) ranges: Ranges,
 }
 
 /// The maximum number of events in one step. An application that answers each notice with a request
@@ -55,10 +61,11 @@ pub(crate) struct Run<X: Protocol<ModelPeer>, S> {
 
 impl<X: Protocol<ModelPeer>, S> Run<X, S> {
     /// Lets the node handle the event, and then the requests that its application makes in
-    /// response.
+    /// response. `before` is a copy of the node in `local`.
     pub(crate) fn of<A: Application<X, State = S>>(
         application: &A,
         clock: Clock,
+        before: &Node<ModelPeer, X>,
         local: Local<X, S>,
         event: Event<ModelPeer, X>,
         random: &mut dyn Randomness,
@@ -66,21 +73,20 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
         let (sends, handled) = (Vec::new(), Vec::new());
         let mut run = Self { local, sends, handled, overflow: 0, undone_changes: 0 };
         let mut events = vec![event];
-        let mut effects = Effects::new();
         while let Some(event) = (!events.is_empty()).then(|| events.remove(0)) {
-            let mut draws = Vec::new();
-            let mut recorder = Recorder::new(random, &mut draws);
-            run.local.node.handle(event.clone(), &mut recorder, &mut effects);
-            run.overflow += effects.overflow();
-            run.undone_changes += effects.undone_changes();
-            let effects = mapped(effects.iter(), owned);
-            for effect in &effects {
-                run.carry_out(effect, clock, matches!(event, Event::Start), random);
-                let Local { node, application: remembered, .. } = &mut run.local;
+            let before = match run.handled.is_empty() {
+                true => Cow::Borrowed(before),
+                false => Cow::Owned(run.local.node.clone()),
+            };
+            let handled = run.handle(&before, event, random);
+            run.carry_out(&handled, clock, random);
+            let Local { node, application: remembered, .. } = &mut run.local;
+            application.on_step(remembered, [&before, node], &handled.event, &handled.effects);
+            for effect in &handled.effects {
                 let requests = application.on_effect(node.me(), remembered, effect);
                 events.append(&mut mapped(requests, Event::Request));
             }
-            run.handled.push(Handled { event, draws, effects });
+            run.handled.push(handled);
             if run.handled.len() == MAX_REQUESTS {
                 run.overflow += events.len() as u32;
                 break;
@@ -89,51 +95,79 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
         run
     }
 
-    fn carry_out(
+    fn handle(
         &mut self,
-        effect: &Effect<'_, ModelPeer, X>,
-        clock: Clock,
-        is_start: bool,
+        before: &Node<ModelPeer, X>,
+        event: Event<ModelPeer, X>,
         random: &mut dyn Randomness,
-    ) {
-        match effect {
-            Effect::Send { to, message } => {
-                for &peer in to.iter() {
-                    self.sends.push((peer, message.clone()));
+    ) -> Handled<X> {
+        let mut draws = Vec::new();
+        let mut effects = Effects::new();
+        let mut shortest = Shortest::new(random);
+        let mut recorder = Recorder::new(&mut shortest, &mut draws);
+        self.local.node.handle(event.clone(), &mut recorder, &mut effects);
+        self.overflow += effects.overflow();
+        self.undone_changes += effects.undone_changes();
+        let ranges = Ranges::of(before, &event, &draws, shortest);
+        Handled { event, draws, effects: mapped(effects.drain(), owned), ranges }
+    }
+
+    fn carry_out(&mut self, handled: &Handled<X>, clock: Clock, random: &mut dyn Randomness) {
+        let is_start = matches!(handled.event, Event::Start);
+        for (position, effect) in handled.effects.iter().enumerate() {
+            match effect {
+                Effect::Send { to, message } => {
+                    for &peer in to.iter() {
+                        self.sends.push((peer, message.clone()));
+                    }
                 }
+                Effect::Arm { timer, after } => {
+                    let span =
+                        clock.narrow(handled.ranges.span(position, *after), is_start, random);
+                    self.local.arm(clock.armed(span, is_start).with(*timer));
+                }
+                Effect::Disarm { timer } => self.local.disarm(*timer),
+                Effect::Notify(_) => {}
             }
-            Effect::Arm { timer, after } => {
-                let round = clock.round.filter(|_| is_start && clock.draws_first_rounds);
-                let after = round.map_or(*after, |round| draw_round(*after, round, random));
-                self.local.arm(armed(clock, is_start, *timer, after));
-            }
-            Effect::Disarm { timer } => self.local.disarm(*timer),
-            Effect::Notify(_) => {}
         }
     }
 }
 
-/// Computes the earliest and the latest time at which a new timer can fire, in rounds or ticks from
-/// now.
-fn armed<T>(clock: Clock, is_start: bool, timer: T, Ticks(after): Ticks) -> Armed<T> {
-    // A real timer can fire at once if it has jitter or no duration, however short the delays are.
-    let waits_for_messages = clock.assumptions.timers_wait() && !is_start && after > 0;
-    let (earliest, latest) = match clock.scheduler {
-        Scheduler::Asynchronous { .. } if waits_for_messages => (1, 1),
-        Scheduler::Asynchronous { .. } | Scheduler::Prompt { .. } => (0, 0),
-        Scheduler::Rounds | Scheduler::Lockstep => {
-            let rounds = clock.round.map_or(1, |length| rounds_of(Ticks(after), length));
-            (rounds, rounds)
+impl Clock {
+    /// If rounds have a length, draws the round of a new timer. Returns the durations that end in that round.
+    fn narrow(self, span: Span, is_start: bool, random: &mut dyn Randomness) -> Span {
+        let Some(round) = self.round else { return span };
+        if is_start && self.draws_first_rounds && span.longest > round {
+            return Span::exactly(draw_jitter(span.draw(random), round, random));
         }
-        // A real driver adds jitter to the timers that a node sets while it starts.
-        Scheduler::Timed { .. } if is_start => (after.min(1), after),
-        Scheduler::Timed { .. } => (after, after),
-    };
-    let deadline = clock.round.filter(|_| clock.has_deadlines).map(|length| {
-        let has_jitter = is_start && after > 0;
-        Deadline { tick: tick_in_round(Ticks(after), length), rank: (!has_jitter).then_some(0) }
-    });
-    Armed { timer, earliest, latest, deadline }
+        let span = span.draw_round(round, random);
+        // A timer from the start has jitter, unless its duration is zero.
+        if is_start && self.has_deadlines { span.draw_zero(random) } else { span }
+    }
+
+    /// Computes the earliest and the latest time at which a new timer can fire, in rounds or ticks from
+    /// now.
+    fn armed(self, span: Span, is_start: bool) -> Armed<()> {
+        let Span { shortest: Ticks(shortest), longest: Ticks(longest) } = span;
+        // A real timer can fire at once if it has jitter or no duration, however short the delays are.
+        let waits_for_messages = self.assumptions.timers_wait() && !is_start && shortest > 0;
+        let (earliest, latest) = match self.scheduler {
+            Scheduler::Asynchronous { .. } if waits_for_messages => (1, 1),
+            Scheduler::Asynchronous { .. } | Scheduler::Prompt { .. } => (0, 0),
+            Scheduler::Rounds | Scheduler::Lockstep => {
+                let rounds = self.round.map_or(1, |length| rounds_of(span.longest, length));
+                (rounds, rounds)
+            }
+            // A real driver adds jitter to the timers that a node sets while it starts.
+            Scheduler::Timed { .. } if is_start => (shortest.min(1), longest),
+            Scheduler::Timed { .. } => (shortest, longest),
+        };
+        let deadline = self.round.filter(|_| self.has_deadlines).map(|length| {
+            let has_jitter = is_start && shortest > 0;
+            Deadline { ticks: span.in_round(length), rank: (!has_jitter).then_some(0) }
+        });
+        Armed { timer: (), earliest, latest, deadline }
+    }
 }
 
 fn owned<X: Protocol<ModelPeer>>(

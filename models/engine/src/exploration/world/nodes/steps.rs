@@ -259,7 +259,7 @@ impl Steps {
         let me = self.summary(local).me;
         let mut run = |input| {
             let outcomes = self.machines.outcomes(local, input, &mut self.tally);
-            outcomes.map(merge).map_err(|error| {
+            outcomes.and_then(merge).map_err(|error| {
                 let event = self.machines.event(local, input);
                 WorldError::Draws { node: me.place(), error, event }
             })
@@ -296,13 +296,18 @@ impl Steps {
 }
 
 /// Merges equal outcomes and adds their probabilities.
-pub(crate) fn merge(outcomes: Vec<Outcome>) -> Vec<Outcome> {
+pub(crate) fn merge(outcomes: Vec<Outcome>) -> Result<Vec<Outcome>, DrawError> {
     let mut merged: Vec<Outcome> = Vec::new();
+    let mut by_local = HashMap::<u32, Vec<usize>>::new();
     for outcome in outcomes {
-        match merged.iter_mut().find(|known| known.is_alike(&outcome)) {
-            Some(known) => known.weight += outcome.weight,
-            None => merged.push(outcome),
+        let candidates = by_local.entry(outcome.local).or_default();
+        if let Some(&index) = candidates.iter().find(|it| merged[**it].is_alike(&outcome)) {
+            let known = &mut merged[index].weight;
+            *known = known.checked_add(&outcome.weight).ok_or(DrawError::TooFine)?;
+        } else {
+            candidates.push(merged.len());
+            merged.push(outcome);
         }
     }
-    merged
+    Ok(merged)
 }

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use rumormill_contract::Ticks;
 
 use crate::ModelPeer;
-use crate::durations::{Durations, rounds_of};
+use crate::durations::{Durations, Span, rounds_of};
 use crate::world::Engine;
 
 /// The timers that one step has set, by their interned keys, with their durations.
-pub(crate) type Settings = BTreeMap<u32, Ticks>;
+pub(crate) type Settings = BTreeMap<u32, Span>;
 
 #[derive(Default)]
 pub struct TimerLog {
@@ -28,14 +28,17 @@ impl TimerLog {
 
     pub(crate) fn on_step(&mut self, fired: Option<u32>, settings: Settings) {
         fired.into_iter().for_each(|timer| self.durations.on_fired(timer));
-        settings.iter().for_each(|(timer, duration)| self.durations.on_set(*timer, *duration));
+        for (timer, span) in &settings {
+            self.durations.on_set(*timer, span.shortest);
+            self.durations.on_set(*timer, span.longest);
+        }
         self.settings.insert(settings);
     }
 
     /// Whether the two timers are always set together, and `short` for a shorter time.
     fn always_precedes(&self, short: u32, long: u32) -> bool {
         self.settings.iter().all(|step| match (step.get(&short), step.get(&long)) {
-            (Some(short), Some(long)) => short < long,
+            (Some(short), Some(long)) => short.longest < long.shortest,
             (short, long) => short.is_none() && long.is_none(),
         })
     }
@@ -53,7 +56,7 @@ impl Engine {
     /// The number of ways in which the jitter can spread the timers from the start over rounds of this length.
     pub fn first_rounds(&self, round: Ticks) -> usize {
         let of_start = |start: &Settings| {
-            let rounds = start.values().map(|duration| rounds_of(*duration, round) as usize);
+            let rounds = start.values().map(|span| rounds_of(span.longest, round) as usize);
             rounds.fold(1, usize::saturating_mul)
         };
         let machines = &self.steps().machines;

@@ -157,7 +157,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         let mut before = self.locals.value(local).clone();
         match self.apply_input(&mut before, input) {
             Some(event) => {
-                let run = Run::of(&self.application, self.clock, before, event, random);
+                let node = &self.locals.value(local).node;
+                let run = Run::of(&self.application, self.clock, node, before, event, random);
                 self.intern_run(Weight::one(), run, tally)
             }
             None => self.without_event(before),
@@ -187,8 +188,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             return Ok(vec![self.without_event(before)]);
         };
         let branches = every_branch(|random| {
+            let local = before.clone();
             let mut run =
-                Run::of(&self.application, self.clock, before.clone(), event.clone(), random);
+                Run::of(&self.application, self.clock, &before.node, local, event.clone(), random);
             finish(&mut run.local.node);
             run
         })?;
@@ -215,14 +217,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             NodeInput::Recover => {
                 let next = local.node.me().next_life()?;
                 let view = self.lives.iter().find(|life| life.me() == next)?.neighborhood.clone();
-                let protocol = self.recover.as_ref()?(&local.node.protocol);
-                *local = Local::unstarted(Node::new(view, protocol));
+                *local = self.recovered(local, view)?;
                 return None;
             }
             NodeInput::Restart(next) => {
-                let protocol = self.recover.as_ref()?(&local.node.protocol);
                 let view = Neighborhood::new(next, local.node.neighborhood.capacity());
-                *local = Local::unstarted(Node::new(view, protocol));
+                *local = self.recovered(local, view)?;
                 return None;
             }
             NodeInput::View(view) => Event::Request((self.host.as_ref()?.set_view)(view.to_vec())),
@@ -247,6 +247,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         })
     }
 
+    /// The next incarnation of a crashed node, before its start. Returns `None` if nodes recover nothing.
+    fn recovered(
+        &self,
+        crashed: &Local<X, A::State>,
+        view: Neighborhood<ModelPeer>,
+    ) -> Option<Local<X, A::State>> {
+        let next = Node::new(view, self.recover.as_ref()?(&crashed.node.protocol));
+        let state = self.application.on_recovery(&crashed.application, [&crashed.node, &next]);
+        Some(Local::unstarted(next, state))
+    }
+
     /// Interns the state and the messages that a step produced, and updates the tally.
     fn intern_run(
         &mut self,
@@ -266,13 +277,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
     fn log_timers(&mut self, node: ModelPeer, step: &[Handled<X>]) {
         let mut fired = None;
         let mut settings = Settings::new();
-        for Handled { event, effects, .. } in step {
+        for Handled { event, effects, ranges, .. } in step {
             if let Event::Timer(timer) = event {
                 fired = Some(self.timers.number(*timer));
             }
-            for effect in effects {
+            for (position, effect) in effects.iter().enumerate() {
                 if let Effect::Arm { timer, after } = effect {
-                    settings.insert(self.timers.number(*timer), *after);
+                    settings.insert(self.timers.number(*timer), ranges.span(position, *after));
                 }
             }
         }
@@ -309,7 +320,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
     }
 
     fn unstarted(&mut self, life: usize) -> u32 {
-        self.number(Local::unstarted(self.lives[life].clone()))
+        self.number(Local::unstarted(self.lives[life].clone(), self.application.initial()))
     }
 
     fn outcomes(

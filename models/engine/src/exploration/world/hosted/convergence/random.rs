@@ -9,6 +9,9 @@
 //! A start is *stable* if the predicate holds in every state that can follow it. A start is a *trap*
 //! if it cannot reach a stable one. The property holds if and only if no trap is reachable.
 //!
+//! The first trap of a run says little: it can be the initial state. So a counterexample goes on into a bottom
+//! component, where the nodes have made all the progress that they ever will.
+//!
 //! A bottom component has only [settled](crate::world::hosted::Hosting::is_settled) states, since an
 //! open request is eventually made. So a start that can reach an unsettled state needs no verdict.
 
@@ -72,7 +75,64 @@ impl Convergence {
             return Ok(None);
         };
         lose_all(&mut run);
-        Ok(Some(Divergence::new(property, &run, Ending::Trap)))
+        let future = self.enter_bottom(&mut run, &|steps, it| Ok(!holds(steps, it)))?;
+        let ending = Ending::Trap(future.iter().map(State::encoded).collect());
+        Ok(Some(Divergence::new(property, &run, ending)))
+    }
+
+    /// Extends a run that ends in a trap, up to a start of a bottom component in which the predicate `fails`.
+    /// Returns the starts that can follow the run.
+    ///
+    /// The run already refutes the property. So it stays as it is if no longer run is found.
+    fn enter_bottom(
+        &mut self,
+        run: &mut Vec<State>,
+        fails: &IsTarget<'_>,
+    ) -> Result<Vec<State>, Undecided> {
+        let trap = run[run.len() - 1].clone();
+        if let Ok(bottom) = self.bottom_below(&trap) {
+            let members = HashSet::<_>::from_iter(bottom.iter().map(nodes_of));
+            let is_target = |steps: &mut Steps, it: &State| {
+                Ok(members.contains(&nodes_of(it)) && fails(steps, it)?)
+            };
+            if let Ok(Reachability::Reached(descent)) = self.reach_calmly(&trap, &is_target) {
+                // The calm search has had no budget of faults, but the run keeps its own.
+                run.extend(descent.into_iter().skip(1).map(|it| State { left: trap.left, ..it }));
+                lose_all(run);
+            }
+        }
+        self.future(&run[run.len() - 1])
+    }
+
+    /// The starts of a bottom component that can follow this start.
+    fn bottom_below(&mut self, start: &State) -> Result<Vec<State>, Undecided> {
+        let mut future = self.future(start)?;
+        let mut untested = future.clone();
+        // The starts that can reach all of `future`.
+        let mut returning = HashSet::<_>::from_iter([nodes_of(start)]);
+        while let Some(later) = untested.pop() {
+            let returns = |_: &mut Steps, it: &State| Ok(returning.contains(&nodes_of(it)));
+            match self.reach_calmly(&later, &returns)? {
+                Reachability::Unreachable(smaller) if smaller.len() < future.len() => {
+                    returning.clear();
+                    untested.clone_from(&smaller);
+                    future = smaller;
+                }
+                // Widening has hidden the progress. Going on from here might never end.
+                Reachability::Unreachable(_) => continue,
+                Reachability::Reached(_) => {}
+            }
+            returning.insert(nodes_of(&later));
+        }
+        Ok(future)
+    }
+
+    /// The starts that can follow this start without further faults.
+    fn future(&mut self, start: &State) -> Result<Vec<State>, Undecided> {
+        match self.reach_calmly(start, &|_, _| Ok(false))? {
+            Reachability::Unreachable(future) => Ok(future),
+            Reachability::Reached(_) => unreachable!("the query has no target"),
+        }
     }
 
     fn reach_calmly(

@@ -267,11 +267,18 @@ impl Runner<'_> {
         let due = self.steps.summary(local).due();
         let due =
             Vec::from_iter(due.map(|it| (it.deadline.expect("the order is drawn"), it.timer)));
-        let orders = every_branch(|random| draw_order(&due, random));
-        let orders = orders.ok().filter(|it| it.len() <= MAX_PATHS);
+        let branches = every_branch(|random| draw_order(&due, random));
+        let mut orders = BTreeMap::<Vec<u32>, Weight>::new();
+        for branch in branches.map_err(|_| WorldError::NotInLockstep)? {
+            let weight = orders.entry(branch.value).or_default();
+            *weight = weight.checked_add(&branch.weight).ok_or(WorldError::Probability)?;
+        }
+        if orders.len() > MAX_PATHS {
+            return Err(WorldError::NotInLockstep);
+        }
         let mut paths = Paths::default();
-        for order in orders.ok_or(WorldError::NotInLockstep)? {
-            for (progress, path) in self.fire(local, &order.value, order.weight)?.0 {
+        for (order, weight) in orders {
+            for (progress, path) in self.fire(local, &order, weight)?.0 {
                 paths.add(progress, path)?;
             }
         }
