@@ -1,5 +1,5 @@
 //! A service that joins `rumormill run`. The quick start has the commands.
-use rumormill::cluster::{Cluster, Event};
+use rumormill::cluster::{Cluster, Event, Live};
 
 #[tokio::main]
 pub(crate) async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -7,7 +7,7 @@ pub(crate) async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let node = Cluster::builder().name("web-1").tag("role", "web").key_file("group.key");
     let cluster = node.seed(seed).join().await?;
     let (mut events, mut stop) = (cluster.events(), tokio::spawn(stop_signal()));
-    println!("{}", cluster.send("invalidate cache v42").await?.reach());
+    println!("{}", cluster.send("invalidate cache v42").confirmed_by(Live).await?.reach());
     loop {
         tokio::select! {
             Some(event) = events.next() => match event {

@@ -5,7 +5,7 @@ use std::error::Error;
 
 use rumormill::cluster::queries::Answer;
 use rumormill::cluster::topics::Delivery;
-use rumormill::cluster::{All, Cluster, tag};
+use rumormill::cluster::{Cluster, Live, tag};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -20,8 +20,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         workers.push((worker.subscribe(&format!("orders.{region}.*")).await?, worker));
     }
 
-    let outcome = shop.publish("orders.eu.new", "two pizzas").confirmed_by(All).await?;
-    println!("{}", outcome.reach()); // 1 of 1 members have it
+    let outcome = shop.publish("orders.eu.new", "two pizzas").confirmed_by(Live).await?;
+    println!("{}", outcome.into_result()?); // 1 of 1 members have it
     let (orders, worker) = &mut workers[0];
     let Some(Delivery::Message { topic, payload, .. }) = orders.next().await else {
         panic!("it has arrived")

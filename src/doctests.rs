@@ -12,6 +12,7 @@ pages! {
     QuickStart: "docs/quick-start.md",
     Paper: "docs/paper.md",
     Library: "docs/library.md",
+    Members: "docs/members.md",
     Embedding: "docs/embedding.md",
     Sockets: "docs/sockets.md",
     Map: "docs/map.md",

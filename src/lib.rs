@@ -22,19 +22,23 @@
 //! ```no_run
 //! # #[cfg(feature = "node")]
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! use rumormill::cluster::{All, Cluster, Event};
+//! use rumormill::cluster::{Cluster, Event, Live};
 //!
 //! let node = Cluster::builder().name("web-1").key_file("group.key");
 //! let cluster = node.seed("seed.example:7101").join().await?;
 //! let mut events = cluster.events();
 //!
-//! // Waits for the acknowledgements of all members.
-//! let outcome = cluster.send("invalidate cache v42").await?;
-//! println!("{}", outcome.reach());
+//! // Waits for the acknowledgements of all live members.
+//! cluster.send("invalidate cache v42").confirmed_by(Live).await?.into_result()?;
 //!
 //! // Every member has a replica of the map, and reads it locally.
-//! cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
+//! cluster.map().put("flags/dark-mode", "on").confirmed_by(Live).await?.into_result()?;
 //! println!("{:?}", cluster.map().get("flags/dark-mode"));
+//!
+//! // Each member publishes a typed state, and can watch those of the others.
+//! let ports = cluster.member_state::<u16>("port");
+//! ports.set(&8080).await?;
+//! println!("{:?}", ports.watch().next().await);
 //!
 //! // A publication goes only to the subscribers of its topic.
 //! let mut orders = cluster.subscribe("orders.*").await?;

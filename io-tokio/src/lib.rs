@@ -11,14 +11,14 @@
 //!
 //! ```no_run
 //! # use rumormill_tokio as rumormill;
-//! use rumormill::cluster::{All, Cluster};
+//! use rumormill::cluster::{Cluster, Live};
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 //! let node = Cluster::builder().name("web-1").key_file("group.key");
 //! let cluster = node.seed("seed.example:7101").join().await?;
 //!
-//! println!("{}", cluster.send("invalidate cache v42").await?.reach());
-//! cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
+//! cluster.send("invalidate cache v42").confirmed_by(Live).await?.into_result()?;
+//! cluster.map().put("flags/dark-mode", "on").confirmed_by(Live).await?.into_result()?;
 //! cluster.publish("orders.eu", "two pizzas").await?;
 //! cluster.leave().await?;
 //! # Ok(())

@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, header::CONTENT_TYPE};
 use axum::{Router, response::IntoResponse, routing::get};
 use rumormill::agent::{METRICS_CONTENT_TYPE, render_metrics};
-use rumormill::cluster::{Cluster, Outcome, Recipients, Scheduler, map::WriteError};
+use rumormill::cluster::{Cluster, Live, Scheduler, map::WriteError};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -57,10 +57,9 @@ async fn write(
     Path(key): Path<String>,
     value: Bytes,
 ) -> Result<(), (StatusCode, String)> {
-    match cluster.map().put(key, value).confirmed_by(Recipients::live()).await {
-        Ok(Outcome::Met(_)) => Ok(()),
-        Ok(outcome) => Err(unavailable(outcome.reach())),
-        Err(WriteError::Refused(why)) => Err((StatusCode::BAD_REQUEST, why.to_string())),
+    match cluster.map().put(key, value).confirmed_by(Live).await {
+        Ok(outcome) => outcome.into_result().map(drop).map_err(unavailable),
+        Err(error @ WriteError::Refused(_)) => Err((StatusCode::BAD_REQUEST, error.to_string())),
         Err(error) => Err(unavailable(error)),
     }
 }

@@ -7,7 +7,7 @@
 //! ```
 //! # use rumormill_tokio as rumormill;
 //! use rumormill::cluster::topics::Delivery;
-//! use rumormill::cluster::{All, Cluster, MemoryNetwork, Outcome};
+//! use rumormill::cluster::{Cluster, Live, MemoryNetwork};
 //!
 //! # #[tokio::main(flavor = "current_thread", start_paused = true)]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -15,8 +15,8 @@
 //! # let cluster = Cluster::builder().network(&network).join().await?;
 //! # let other = Cluster::builder().network(&network).seed(cluster.address()).join().await?;
 //! let mut orders = other.subscribe("orders.*").await?;
-//! let outcome = cluster.publish("orders.eu", "two pizzas").confirmed_by(All).await?;
-//! assert!(matches!(outcome, Outcome::Met(reach) if reach.have == 1));
+//! let outcome = cluster.publish("orders.eu", "two pizzas").confirmed_by(Live).await?;
+//! assert_eq!(outcome.into_result()?.have, 1);
 //!
 //! let Some(Delivery::Message { topic, payload, .. }) = orders.next().await else { panic!("it has arrived") };
 //! assert!(topic == "orders.eu" && payload == "two pizzas");

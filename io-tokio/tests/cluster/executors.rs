@@ -165,3 +165,17 @@ async fn an_in_memory_node_keeps_the_paused_time_of_its_test() -> Result {
     assert!(lone.join().await.is_err() && begun.elapsed() >= secs(10));
     Ok(())
 }
+
+#[test]
+fn a_spawned_task_runs_without_a_runtime_and_ends_with_its_node() -> Result {
+    let node = block_on(founder().join())?;
+    let (sender, receiver) = mpsc::channel();
+    node.spawn(async move {
+        sender.send(()).expect("the test listens");
+        pending::<()>().await;
+    });
+    receiver.recv_timeout(LIMIT)?;
+    block_on(node.abort());
+    assert_eq!(receiver.recv_timeout(LIMIT), Err(mpsc::RecvTimeoutError::Disconnected));
+    Ok(())
+}

@@ -1,5 +1,8 @@
 //! Membership events and readiness.
 
+mod states;
+mod watching;
+
 use std::collections::BTreeSet;
 
 use rumormill_tokio::cluster::{Event, Events, MemoryNetwork, NotReady, OverlayConfig, Warning};

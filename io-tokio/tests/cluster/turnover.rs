@@ -208,8 +208,9 @@ async fn without_the_setting_crashed_members_count_and_the_refusal_names_it() ->
         sleep(secs(20)).await;
     }
     let sending = pods.running[0].send("x").confirmed_by(Recipients::live());
-    let error = sending.await.expect_err("three of six are no majority").to_string();
-    assert!(error.contains("3 of 6") && error.contains("`replace_crashed`"), "{error}");
+    let error = sending.await.expect_err("three of six are no majority");
+    assert!(error.to_string().contains("3 of 6"), "{error}");
+    assert!(error.advice().is_some_and(|it| it.contains("`replace_crashed`")), "{error:?}");
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use rumormill_tokio::cluster::map::WriteError;
 use rumormill_tokio::cluster::testing::Link;
-use rumormill_tokio::cluster::{All, Cluster, MemoryNetwork, NotReady, Outcome, Recipients};
+use rumormill_tokio::cluster::{All, Cluster, Live, MemoryNetwork, NotReady, Outcome, Recipients};
 use tempfile::tempdir;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -153,5 +153,96 @@ async fn a_confirmed_write_after_an_outage_wins_over_a_clock_that_is_ahead() -> 
     network.heal();
     assert!(matches!(b.map().delete("access").confirmed_by(All).await?, Outcome::Met(_)));
     until_all_have(&[&a, &b, &c], &[]).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_options_of_a_write_come_in_any_order() -> Result {
+    let [a, b, c] = cluster(&MemoryNetwork::new(1)).await?;
+    let put = |key| a.map().put(key, "1");
+    put("ephemeral").confirmed_by(Live).ephemeral().await?.into_result()?;
+    put("leased").trust_member_list().ttl(secs(1)).await?.into_result()?;
+    assert_eq!(b.map().item("ephemeral").and_then(|it| it.owner()), Some(a.id()));
+    sleep(secs(2)).await;
+    assert_eq!(b.map().get("leased"), None);
+
+    c.abort().await;
+    assert!(put("two").at_least(2).await?.is_met());
+    assert!(put("half").share(0.5).await?.is_met());
+    let begun = Instant::now();
+    let outcome = put("all").timeout(millis(300)).confirmed_by(All).await?;
+    assert!(outcome.into_result().is_err_and(|it| it.reach().have == 2));
+    assert!(begun.elapsed() < secs(1), "{:?}", begun.elapsed());
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timeout_limits_a_plain_write() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    b.abort().await;
+    let unjoined = node(&network).seed(b.address()).start().await?;
+    for (node, is_made) in [(&a, true), (&unjoined, false)] {
+        let begun = Instant::now();
+        let error =
+            node.map().put("a", "1").timeout(millis(300)).await.expect_err("nobody answers");
+        assert_eq!((begun.elapsed(), error.may_have_been_made()), (millis(300), is_made));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_write_keeps_its_advice_out_of_its_text() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    b.abort().await;
+    let unjoined = node(&network).seed(b.address()).start().await?;
+    sleep(secs(60)).await;
+    for (result, advice) in [
+        (a.map().put("a", "1").confirmed_by(Live).await.map(drop), "`trust_member_list`"),
+        (a.map().put("", "1").await, "give at least one character"),
+        (unjoined.map().put("a", "1").await, "check firewalls"),
+    ] {
+        let error = result.expect_err(advice);
+        assert!(!error.to_string().contains(';'), "{error}");
+        assert!(error.advice().is_some_and(|it| it.contains(advice)), "{error:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_is_stamped_by_the_clock_of_its_node() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    network.set_clock_offset(a.address(), 2000);
+    sleep(secs(5)).await;
+    a.map().put("a", "1").local().await?;
+    assert_eq!(a.map().item("a").map(|it| it.timestamp()), Some(a.now()));
+    assert_eq!(a.now(), b.now() + secs(2));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_typed_value_is_watched_under_exactly_its_key() -> Result {
+    let [node] = cluster(&MemoryNetwork::new(1)).await?;
+    let map = node.map();
+    let limit = map.value::<u32>("limit");
+    map.put("limit-v2", "1").await?;
+    let mut early = limit.watch();
+    assert!(matches!(early.try_next(), Some(Ok(None))));
+    map.put("limit-v3", "1").await?;
+    assert!(early.try_next().is_none());
+
+    limit.set(&2).await?;
+    limit.set(&3).await?;
+    assert_eq!(limit.get()?, Some(3));
+    for watch in [&mut early, &mut limit.watch()] {
+        assert!(matches!(watch.try_next(), Some(Ok(Some(3)))));
+        assert!(watch.try_next().is_none());
+    }
+    map.put("limit", "high").await?;
+    assert!(matches!(early.try_next(), Some(Err(_))));
+    limit.delete().await?;
+    assert!(matches!(early.try_next(), Some(Ok(None))));
     Ok(())
 }

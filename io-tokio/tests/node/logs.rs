@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rumormill_contract::wire::{DEFAULT_MAX_DATAGRAM, VERSION};
 use rumormill_protocols::driver::Refusals;
+use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
 use rumormill_tokio::driver::spawn;
 use tokio::time::advance;
 use tracing::callsite::rebuild_interest_cache;
@@ -229,4 +230,18 @@ async fn each_mistake_of_each_sender_causes_a_warning_but_a_flood_causes_few() {
     assert!(is_named(send(&[b'r', b's', VERSION, 0]).await), "it is another mistake");
     advance(Duration::from_secs(60)).await;
     assert!(is_named(send(b"rm\xff\0").await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_advice_for_a_refused_write_is_logged_once_a_minute() {
+    Log::begin();
+    let node = Cluster::builder().network(&MemoryNetwork::new(1)).join().await.expect("it starts");
+    for minute in 1..=2 {
+        for _ in 0..100 {
+            node.map().put("", "1").await.expect_err("the key is empty");
+        }
+        assert_eq!(Log::count(Level::WARN), minute);
+        tokio::time::sleep(Duration::from_secs(61)).await;
+    }
+    assert!(Log::has_warned_of("the key is empty; give at least one character"));
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use rumormill_tokio::cluster::hosting::ProtocolHandle;
-use rumormill_tokio::cluster::testing::{FaultKind, FaultTest, spawn};
+use rumormill_tokio::cluster::testing::{FaultKind, FaultTest};
 use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -54,7 +54,7 @@ async fn random_crashes_lose_unstored_state_but_no_answered_call() {
                 let node = node.join().await?;
                 let ledger = node.protocol::<Ledger>("ledger")?;
                 assert!(ledger.read(|it| it.total) >= promised.load(Relaxed), "a total was lost");
-                spawn(&node, async move {
+                node.spawn(async move {
                     loop {
                         let answer = ledger.call(Op::Add(1)).timeout(millis(50)).await.unwrap_or(0);
                         let total = if trusts_read { ledger.read(|it| it.total) } else { answer };

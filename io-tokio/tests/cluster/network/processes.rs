@@ -1,6 +1,5 @@
 //! Nodes that pause, crash, or have a wrong clock.
 
-use rumormill_tokio::cluster::testing::spawn;
 use rumormill_tokio::cluster::{Cluster, Event, MemoryNetwork};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::sleep;
@@ -19,7 +18,7 @@ async fn start_work(caller: &Cluster, node: &Cluster) -> Result<UnboundedReceive
         }
     };
     let task = work();
-    spawn(node, async { drop(task.await) });
+    node.spawn(async { drop(task.await) });
     node.respond("work", move |_| work())?;
     tokio::spawn(caller.call(node.id(), "work", "").timeout(secs(60)).into_future());
     sleep(millis(100)).await;
@@ -75,7 +74,7 @@ async fn a_crashed_node_sends_nothing_more_and_frees_its_address() -> Result {
 async fn a_spawned_task_ends_when_its_node_leaves() -> Result {
     let [a] = cluster(&MemoryNetwork::new(1)).await?;
     let (sender, mut finished) = unbounded_channel();
-    spawn(&a, async move {
+    a.spawn(async move {
         sleep(secs(60)).await;
         sender.send(()).expect("the test listens");
     });

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use rumormill_tokio::cluster::queries::CallError;
-use rumormill_tokio::cluster::testing::{Error, FaultKind, FaultTest, TestCluster, spawn};
-use rumormill_tokio::cluster::{Cluster, ClusterBuilder, Outcome};
+use rumormill_tokio::cluster::testing::{Error, FaultKind, FaultTest, TestCluster};
+use rumormill_tokio::cluster::{Cluster, ClusterBuilder, Event, Outcome};
 use tokio::time::{Instant, sleep};
 
 use crate::support::{Result, millis, secs, until};
@@ -91,7 +92,7 @@ async fn run(seed: u64) -> Result<(BTreeMap<FaultKind, u32>, Vec<u64>)> {
     let test = FaultTest::new(seed, |builder, index| async move {
         let node = start(builder, index).await?;
         let map = node.map();
-        spawn(&node, async move {
+        node.spawn(async move {
             loop {
                 let _may_fail = map.put("key", index.to_string()).stored().await;
                 sleep(secs(1)).await;
@@ -131,7 +132,7 @@ async fn every_failure_is_reported_with_its_seed_and_its_schedule() {
             match cause {
                 "an error" => return Err(cause.into()),
                 "a panic" => panic!("{cause}"),
-                "in a task" => spawn(&cluster.nodes()[0], async move { panic!("{cause}") }),
+                "in a task" => cluster.nodes()[0].spawn(async move { panic!("{cause}") }),
                 _ => pending().await,
             }
             sleep(secs(1)).await;
@@ -190,4 +191,41 @@ async fn a_failed_restart_names_its_node_even_if_the_faults_are_not_awaited() {
         });
         assert_eq!(running.await.expect_err(cause).cause, cause);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_orderly_stop_runs_the_shutdown_of_the_application() -> Result {
+    for kind in [FaultKind::Restart, FaultKind::Replace, FaultKind::Scale] {
+        let stops = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&stops);
+        let test = FaultTest::new(1, start).faults([kind]).on_stop(move |node: Cluster| {
+            let counter = Arc::clone(&counter);
+            async move {
+                let _may_be_unconfirmed = node.leave().await;
+                counter.fetch_add(1, Relaxed);
+            }
+        });
+        let counts = test.run(async |cluster| cluster.inject_faults(secs(20)).await).await?;
+        assert_eq!(stops.load(Relaxed), counts[&kind] as usize, "{kind:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_that_does_not_leave_is_a_crash_and_a_panic_fails_the_test() -> Result {
+    let test = || FaultTest::new(1, start).faults([FaultKind::Scale]);
+    let forgetful = test().on_stop(async |_| ()).run(async |cluster| {
+        let mut events = cluster.nodes()[0].observe_members();
+        cluster.inject_faults(secs(20)).await?;
+        sleep(secs(60)).await;
+        Ok(Vec::from_iter(std::iter::from_fn(|| events.try_next())))
+    });
+    let events = forgetful.await?;
+    assert!(events.iter().any(|it| matches!(it, Event::Failed(_))), "{events:?}");
+    assert!(!events.iter().any(|it| matches!(it, Event::Left(_))), "{events:?}");
+
+    let panicking = test().on_stop(async |_| panic!("in the shutdown"));
+    let result = panicking.run(async |cluster| cluster.inject_faults(secs(20)).await).await;
+    assert!(result.is_err_and(|it| it.cause.contains("in the shutdown")));
+    Ok(())
 }
