@@ -43,7 +43,8 @@ pub use rumormill_tokio::cluster::tls;
 pub use rumormill_tokio::cluster::{
     AddressError, AdvertiseError, AdvertisedNameError, Cluster, ClusterBuilder, ConfirmedSend,
     Connections, DatagramSocket, Diagnostics, Events, InvalidSeed, JoinError, MemoryNetwork,
-    RotateKey, Search, Seed, SeedFault, SeedProblem, Transport, Unsent, members, testing,
+    RotateKey, Search, Seed, SeedFault, SeedProblem, Settings, SettingsError, Transport, Unsent,
+    members, testing,
 };
 // These modules hold the items of the core, too, so the docs must not mark them as needing the feature.
 #[cfg_attr(docsrs, doc(auto_cfg = false))]

@@ -50,7 +50,8 @@ pub use crate::net::custom::DatagramSocket;
 pub use crate::net::found::SeedFault;
 pub use crate::net::memory::MemoryNetwork;
 pub use crate::net::seed::{InvalidSeed, Seed};
-pub use builder::ClusterBuilder;
+pub use builder::settings::{Settings, SettingsError};
+pub use builder::{ClusterBuilder, settings};
 pub use diagnostics::Diagnostics;
 pub use events::Events;
 pub use join_error::JoinError;
@@ -191,7 +192,7 @@ impl Cluster {
         self.shared.lock().endpoint.members()
     }
 
-    /// This node as a member, with its name and tags.
+    /// This node as a member. In overlay mode, no member has a name or tags.
     #[must_use]
     pub fn local_member(&self) -> Member {
         self.shared.lock().endpoint.local_member()
@@ -361,14 +362,15 @@ impl Cluster {
         })
     }
 
-    /// Replaces the seeds.
+    /// Replaces the seeds. Each is written as for [`ClusterBuilder::seed`].
     ///
     /// # Errors
-    /// If the socket cannot reach a seed's address. Nothing changes then.
-    pub fn set_seeds(&self, seeds: impl IntoIterator<Item = Seed>) -> Result<(), AddressError> {
-        let seeds: Vec<_> = seeds.into_iter().collect();
-        seeds.iter().try_for_each(|seed| seed.check(self.local_address()))?;
+    /// If a seed is [malformed](JoinError::InvalidSeed), or the socket [cannot reach](JoinError::Address) its address.
+    /// Nothing changes then.
+    pub fn set_seeds(&self, seeds: impl IntoIterator<Item: ToString>) -> Result<(), JoinError> {
         let port = self.shared.lock().seeds.default_port;
+        let seeds = builder::parse_seeds(seeds, port)?;
+        seeds.iter().try_for_each(|seed| seed.check(self.local_address()))?;
         resolver::Resolver::new(seeds, port, self.shared.network.clone()).follow(&self.shared);
         Ok(())
     }

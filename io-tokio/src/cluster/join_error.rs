@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 use rumormill_core::cluster::{NotReady, StartError};
 
-use super::{AddressError, AdvertiseError, AdvertisedNameError, InvalidSeed};
+use super::{AddressError, AdvertiseError, AdvertisedNameError, InvalidSeed, SettingsError};
 use crate::storage::data_dir::StoreError;
 use crate::{KeyFileError, SpawnError};
 
@@ -16,6 +16,9 @@ pub enum JoinError {
     /// A setting is invalid.
     #[error(transparent)]
     Start(#[from] StartError),
+    /// The [`Settings`](super::Settings) conflict, or lack a choice that has no safe default.
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
     /// The key file cannot be used.
     #[error(transparent)]
     KeyFile(#[from] KeyFileError),

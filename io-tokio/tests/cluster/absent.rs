@@ -206,7 +206,7 @@ async fn counts_for(retention: u64, end: End) -> Result {
     let c = site.survivor("abc", end).await?;
     let b = site.start("b").await?;
     // Handshakes with the seeds that are down would take most of the time.
-    b.iter().chain([&c]).try_for_each(|it| it.set_seeds([]))?;
+    b.iter().chain([&c]).try_for_each(|it| it.set_seeds(None::<&str>))?;
     sleep(secs(retention - 100)).await;
     assert_eq!(awaited(&c).await, "a");
     sleep(secs(200)).await;

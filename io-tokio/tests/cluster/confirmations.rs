@@ -116,7 +116,7 @@ async fn nodes_that_have_waited_long_do_not_found_a_cluster_before_a_new_seed_ca
     let b = node(&network).seed(a.address()).start().await?;
     tokio::time::sleep(secs(20)).await;
     network.block(a.address(), founder.address());
-    a.set_seeds([b.address().to_string().parse()?, founder.address().to_string().parse()?])?;
+    a.set_seeds([b.address(), founder.address()])?;
     tokio::time::sleep(secs(1)).await;
     assert!(a.readiness().is_err());
     network.heal();

@@ -167,7 +167,7 @@ async fn a_dead_seed_does_not_delay_a_client_and_adopting_causes_no_warning() ->
 #[tokio::test(start_paused = true)]
 async fn a_node_whose_seeds_are_removed_founds_a_cluster() -> Result {
     let lone = node(&MemoryNetwork::new(1)).seed("127.0.0.1:9").start().await?;
-    lone.set_seeds([])?;
+    lone.set_seeds(None::<&str>)?;
     assert_eq!(lone.send("x").await?.reach().have, 1);
     Ok(())
 }

@@ -83,7 +83,7 @@ async fn a_configured_seed_merges_the_two() -> Result {
     let seed = at(&network, 11, "", &[]).join().await?;
     let _newcomer = at(&network, 3, "b", &[11]).join().await?;
     until_failed(&first, 1).await;
-    second.set_seeds([address(3).to_string().parse()?])?;
+    second.set_seeds([address(3)])?;
     until(|| live(&first).len() == 4 && live(&seed).len() == 4).await;
     Ok(())
 }

@@ -338,7 +338,7 @@ async fn a_list_that_has_noticed_crashes_first_delays_nothing_and_causes_no_warn
     pods.kill(3..).await?;
     // New seeds are looked up at once, while the crashed pods still count as live.
     for pod in &pods.running {
-        pod.set_seeds([NAME.parse()?])?;
+        pod.set_seeds([NAME])?;
     }
     sleep(secs(30)).await;
     pods.assert_available("the omitted members have failed").await;

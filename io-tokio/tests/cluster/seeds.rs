@@ -1,11 +1,14 @@
 //! Seeds and advertised addresses that are names or files. A part of the seeds serves for joining, and never passes for
 //! the whole.
 
+mod settings;
+
 use std::fs;
 use std::net::SocketAddr;
 
 use rumormill_tokio::cluster::{
-    Cluster, ClusterBuilder, MemberState, MemoryNetwork, NotReady, Scheduler, Seed, SeedFault,
+    Cluster, ClusterBuilder, JoinError, MemberState, MemoryNetwork, NotReady, Scheduler, Seed,
+    SeedFault,
 };
 use tempfile::NamedTempFile;
 use tokio::time::sleep;
@@ -97,6 +100,26 @@ async fn a_seed_may_have_a_comment_and_take_the_fixed_port_of_the_node() -> Resu
 
     let error = node(&network).seed(seed).join().await.expect_err("its port is not fixed");
     assert!(format!("{error:?}").contains("add the port"), "{error:?}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_node_takes_its_seeds_in_the_forms_of_the_builder() -> Result {
+    let network = MemoryNetwork::new(1);
+    let first = host(&network, 1).join().await?;
+    network.set_name("first.test:7101", [address(1)]);
+    let start = |number| host(&network, number).seed(address(99)).start();
+    let nodes = [start(2).await?, start(3).await?, start(4).await?];
+    nodes[0].set_seeds([first.address()])?;
+    nodes[1].set_seeds(["10.0.0.1"])?;
+    nodes[2].set_seeds(vec![String::from("first.test:7101")])?;
+
+    // A refused list replaces nothing.
+    let malformed = nodes[0].set_seeds(["10.0.0.99", "http://first.test"]);
+    assert!(matches!(malformed, Err(JoinError::InvalidSeed(..))), "{malformed:?}");
+    let unreachable = nodes[1].set_seeds(["[fd00::1]:7101"]);
+    assert!(matches!(unreachable, Err(JoinError::Address(_))), "{unreachable:?}");
+    until(|| first.members().len() == 4).await;
     Ok(())
 }
 

@@ -90,7 +90,7 @@ async fn a_lone_founder_learns_what_it_has_missed_of_the_cluster_that_it_joins()
     let founder = node(&network).name("founder").join().await?;
     let mut subscription = founder.subscribe("a").await?;
     publisher.publish("a", "unseen").await?;
-    founder.set_seeds([seed.address().to_string().parse()?])?;
+    founder.set_seeds([seed.address()])?;
     assert_eq!(next(&mut subscription).await, GAP);
     Ok(())
 }
