@@ -17,7 +17,7 @@ A setting that may be repeated is an array in the file, and a comma-separated li
 A `TIME` has a unit, as in `500ms`, `10s` or `2m`. A `SIZE` is in bytes, unless it has a unit, as in `64MiB`.
 
 [Handlers](handlers.md) can be set only in the file. A few fields of `Config`, such as [`memory_limit`](platforms.md#limiting-memory),
-exist only in the library.";
+exist only in the library. The library's [`Settings`](library.md#configuration) reads the keys of the sections from Cluster to Partial view.";
 
 #[test]
 fn the_command_reference_is_current() {

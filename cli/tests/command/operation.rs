@@ -14,6 +14,7 @@ mod rotation;
 mod scheduler;
 mod send;
 mod services;
+mod settings;
 mod signals;
 mod stalls;
 #[cfg(target_os = "linux")]

@@ -37,8 +37,8 @@ use printer::Printer;
 use reloading::Reloading;
 use rumormill_agent::Tokens;
 use rumormill_agent::handlers::Handlers;
-use rumormill_tokio::cluster::Cluster;
 use rumormill_tokio::cluster::map::StoreError;
+use rumormill_tokio::cluster::{self, Cluster};
 use rumormill_tokio::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
@@ -102,8 +102,8 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         if let Some(warning) = settings.tls.as_ref().and_then(|tls| tls.status().crl_warning) {
             log_warn(warning);
         }
-        if settings.data_dir.is_some() && settings.config.scheduler.is_some() {
-            log_warn(rumormill_tokio::cluster::Warning::StorageUnderScheduler);
+        if settings.node.data_dir.is_some() && settings.config.scheduler.is_some() {
+            log_warn(cluster::Warning::StorageUnderScheduler);
         }
         settings::report_ignored_variables();
         log_info("the settings are valid");
@@ -113,9 +113,9 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         return Ok(Outcome::Success);
     }
     let share = errors.conclude(share).map_err(naming_variables)?;
-    if !settings.idle.is_empty() {
+    let idle = settings.idle().join(" and ");
+    if !idle.is_empty() {
         let condition = if settings.is_overlay() { "with" } else { "without" };
-        let idle = settings.idle.join(" and ");
         log_info(format_args!("{idle}: no effect {condition} --overlay"));
     }
     let reloading = Reloading::listen(arguments, &settings)?;
@@ -126,16 +126,21 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         node,
         signals,
         reloading,
+        tokens,
         lines: None,
         has_lost_output: false,
         is_flushed: true,
     };
-    let mut moved = serve(&mut process, &settings, share, tokens, None).await?;
+    let mut moved = serve(&mut process, &settings, share, None).await?;
     while let Some(former) = moved {
         settings = addresses::settings_after_move(arguments, settings, &former);
         let share = Share::open(&settings).await?;
+        // As in a reload, the HTTP server does not lose its last token.
         let tokens = settings.operation.tokens()?;
-        moved = serve(&mut process, &settings, share, tokens, Some(former)).await?;
+        if tokens != Tokens::default() {
+            process.tokens = tokens;
+        }
+        moved = serve(&mut process, &settings, share, Some(former)).await?;
     }
     Ok(Outcome::of(process.is_flushed))
 }
@@ -146,6 +151,8 @@ struct Process<'a> {
     node: &'a Runtime,
     signals: Signals,
     reloading: Reloading<'a>,
+    /// The HTTP tokens that are in use.
+    tokens: Tokens,
     /// Input lines that the previous node left unhandled. `None` before the first node starts.
     lines: Option<input::Backlog>,
     /// Whether the process has already warned that standard output cannot be written.
@@ -159,19 +166,18 @@ struct Process<'a> {
 /// Returns `None` after a shutdown. If the host's address changes, stops the node and returns it.
 /// The caller then passes it back as `former`, to start its successor at the new address.
 async fn serve(
-    Process { arguments, node, signals, reloading, lines, has_lost_output, is_flushed }: &mut Process<'_>,
+    Process { arguments, node, signals, reloading, tokens, lines, has_lost_output, is_flushed }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
-    tokens: Tokens,
     former: Option<Cluster>,
 ) -> Result<Option<Cluster>> {
     #[cfg(unix)]
     rumormill_agent::reserve_descriptors(settings.transport);
-    let http = settings.operation.bind_http(tokens).await?;
+    let http = settings.operation.bind_http(tokens.clone()).await?;
     let builder = former.into_iter().fold(settings.builder(), |it, node| it.successor_of(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
     let cluster = started.map_err(addresses::name_flag)?;
-    set_map_at_risk(settings.data_dir.is_some());
+    set_map_at_risk(settings.node.data_dir.is_some());
     addresses::warn_of_loopback(cluster.address().ip(), settings);
     addresses::announce_founding(&cluster);
     let handlers =
@@ -195,7 +201,7 @@ async fn serve(
     let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));
     let ended = tokio::select! {
         () = signals.shutdown_requested() => Ok(None),
-        () = reloading.shutdown_requested(&cluster, http.as_ref()) => Ok(None),
+        () = reloading.shutdown_requested(&cluster, http.as_ref(), tokens) => Ok(None),
         to = cluster.moved() => {
             log.flush();
             addresses::announce_move(&cluster, to, arguments, settings).map(|()| Some(cluster.clone()))
@@ -271,9 +277,11 @@ fn check_stored(cluster: &Cluster) -> Result<()> {
 /// Rejects a trace path that would overwrite a secret of the node.
 fn check_record(settings: &Settings) -> Result<()> {
     let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
-    let [tls, https] = &settings.private_keys;
+    let cluster::Settings { key_file, tls_key, .. } = &settings.node;
     let Operation { http_token_file, http_read_token_file, .. } = &settings.operation;
-    let secrets = [tls, https, &settings.key_file, http_token_file, http_read_token_file].map(real);
+    let secrets =
+        [key_file, tls_key, &settings.http_tls_key, http_token_file, http_read_token_file]
+            .map(real);
     let record = real(&settings.record);
     ensure!(
         record.is_none() || !secrets.contains(&record),

@@ -247,6 +247,23 @@ fn a_hang_up_reloads_the_token() {
 }
 
 #[test]
+fn a_hang_up_does_not_remove_the_last_token() {
+    let nodes = Nodes::of("last-token");
+    let token = token_file("last-token-file", 0o600);
+    let file = token.with_file_name("node.toml");
+    fs::write(&file, format!("http_token_file = {token:?}")).expect("a file of the test");
+    let path = file.to_str().expect("a path of ASCII");
+    let mut node = nodes.start_node(&["--http", "127.0.0.1:0", "--config", path]);
+    let line = node.wait_for_stderr("serving http://");
+    let (_, site) = line.trim_end().split_once("http://").expect("an address");
+    fs::write(&file, "").expect("our file");
+    node.signal("HUP");
+    node.wait_for_stderr("the settings are unchanged: a reload cannot remove the last HTTP token");
+    assert_eq!(ask(site, "GET /metrics", &format!("Host: {site}\r\n"), "").0, 401);
+    assert_eq!(get(site, "/metrics").0, 200);
+}
+
+#[test]
 fn a_token_that_is_read_too_late_is_not_applied() {
     let (nodes, file) = (Nodes::of("late-token"), token_file("late-token-file", 0o600));
     let path = file.to_str().expect("a path of ASCII");

@@ -6,8 +6,9 @@ mod pki;
 mod renewal;
 
 use rcgen::ExtendedKeyUsagePurpose::ClientAuth;
+use rumormill::cluster::Cluster;
 
-use super::{Nodes, http, members};
+use super::{Nodes, http, members, settings};
 use crate::process::{Finished, Running};
 use crate::run::address;
 use pki::{NAME, Pki, Profile, SPIFFE};
@@ -71,6 +72,24 @@ fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     assert!(site.finish(&other(run)).error().contains("is revoked"));
     let checked = site.finish(&format!("{run} --check-config"));
     assert!(checked.code == Some(0) && !checked.err.contains("lacks"), "{checked:?}");
+}
+
+#[tokio::test]
+async fn a_service_joins_with_the_certificates_that_its_settings_name() {
+    let site = Site::new("tls-settings");
+    site.pki.root("ca").issue("a", "ca").issue("b", "ca");
+    let (_agent, at) = site.node("a", "");
+    let service = |key: &str| {
+        let [certificate, key, ca] = ["b.crt", key, "ca.crt"].map(|name| site.pki.0.join(name));
+        let keys = format!(
+            "join = ['{at}']\ntls_cert = {certificate:?}\ntls_key = {key:?}\ntls_ca = {ca:?}\ntls_name = ['{NAME}']"
+        );
+        Cluster::builder().settings(settings::section(&keys).expect("valid settings")).join()
+    };
+    let refused = service("none.key").await.expect_err("a missing key").to_string();
+    assert!(refused.contains("cannot read") && refused.contains("none.key"), "{refused}");
+    let cluster = service("b.key").await.expect("a node that has joined");
+    assert!(cluster.tls().is_some() && cluster.members().len() == 2);
 }
 
 #[test]

@@ -64,7 +64,8 @@ fn a_linger_needs_its_unit_unless_it_is_zero() {
 #[test]
 fn each_setting_has_a_variable_that_must_not_be_empty_unless_it_is_a_list() {
     let help = finish(&["run", "--help"]).out;
-    let flags = help.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next());
+    let flags =
+        help.lines().filter_map(|line| line.strip_prefix("      --")?.split([' ', '[']).next());
     let others =
         ["json", "events", "check-config", "print", "join", "tag", "http-host", "tls-name"];
     let flags: Vec<_> = flags.filter(|flag| !others.contains(flag)).collect();

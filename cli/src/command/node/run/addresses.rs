@@ -39,7 +39,7 @@ pub(super) fn warn_of_loopback(advertised: IpAddr, settings: &Settings) {
             "the node advertises {advertised}, but listens only on the loopback; set --bind, such as 0.0.0.0:7101"
         ));
     } else if advertised.is_loopback()
-        && settings.advertise.is_some()
+        && settings.node.advertise.is_some()
         && settings.join.iter().any(is_remote)
     {
         log_warn(format_args!(
@@ -94,13 +94,14 @@ pub(super) fn announce_move(
 /// keeps its current tags, which `rumormill tag` may have set.
 pub(super) fn settings_after_move(
     arguments: &Arguments,
-    before: Settings,
+    mut before: Settings,
     node: &Cluster,
 ) -> Settings {
     let mut settings = Settings::of(arguments, node.tls()).unwrap_or_else(|error| {
         warn_unchanged(&error);
-        Settings { config: node.config(), keys: node.key_ring(), ..before }
+        before.keep_changes_of(node);
+        before
     });
-    settings.config.tags = node.config().tags;
+    settings.keep_tags_of(node);
     settings
 }

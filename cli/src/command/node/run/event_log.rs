@@ -67,7 +67,7 @@ impl EventLog {
             events: cluster.observe_members(),
             pending: Vec::new(),
             live: BTreeSet::from([cluster.id()]),
-            logged: Logged { label: settings.has_label, ..Logged::default() },
+            logged: Logged { label: settings.node.label.is_some(), ..Logged::default() },
             sizes: Sizes::default(),
             values: Values::default(),
         }
@@ -244,7 +244,7 @@ impl EventLog {
 }
 
 fn say_loaded(cluster: &Cluster, settings: &Settings) {
-    let Some(directory) = &settings.data_dir else { return };
+    let Some(directory) = &settings.node.data_dir else { return };
     let keys = counted(cluster.map().status().keys as usize, "key", "keys");
     log_info(format_args!("the map is stored in {}, and has {keys}", directory.display()));
     if settings.bind.port() == 0 {

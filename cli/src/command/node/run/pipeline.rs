@@ -29,7 +29,7 @@ pub(super) async fn ended(settings: &Settings, has_warned: &mut bool) -> Error {
 }
 
 fn is_server(settings: &Settings) -> bool {
-    settings.data_dir.is_some()
+    settings.node.data_dir.is_some()
         || !settings.handlers.is_empty()
         || settings.operation.http.is_some()
 }

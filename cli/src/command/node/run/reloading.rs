@@ -121,6 +121,7 @@ impl<'a> Reloading<'a> {
         &mut self,
         cluster: &Cluster,
         http: Option<&HttpServer>,
+        tokens_in_use: &mut Tokens,
     ) {
         loop {
             tokio::select! {
@@ -133,7 +134,7 @@ impl<'a> Reloading<'a> {
             if self.terminal.as_ref().is_some_and(|terminal| tcgetpgrp(terminal).is_err()) {
                 break;
             }
-            if let Err(error) = self.reload(cluster, http).await {
+            if let Err(error) = self.reload(cluster, http, tokens_in_use).await {
                 warn_unchanged(&error);
             }
         }
@@ -151,7 +152,12 @@ impl<'a> Reloading<'a> {
 
     /// Reloads the settings. Changes that need a restart are not applied, and are reported again at
     /// each reload. On error, no setting has changed.
-    async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
+    async fn reload(
+        &mut self,
+        cluster: &Cluster,
+        http: Option<&HttpServer>,
+        tokens_in_use: &mut Tokens,
+    ) -> Result<()> {
         let arguments = self.arguments.clone();
         let tls = cluster.tls().cloned();
         let (mut given, mut overridden, tokens, settings) = read_in_thread(move || {
@@ -175,7 +181,8 @@ impl<'a> Reloading<'a> {
                 "the node requires forward secrecy, so --encryption changes only by a restart"
             );
         }
-        let other_tokens = http.map_or(Ok(Vec::new()), |server| replace_tokens(server, tokens))?;
+        let other_tokens =
+            http.map_or(Ok(Vec::new()), |server| replace_tokens(server, tokens_in_use, tokens))?;
         // Replace the certificates. `tls` and `https` say whether a certificate has changed. They
         // are `None` if the feature is off in the old or the new settings, since switching it needs
         // a restart.
@@ -251,10 +258,20 @@ impl<'a> Reloading<'a> {
 }
 
 /// Returns the names of the settings whose tokens have changed.
-fn replace_tokens(server: &HttpServer, tokens: Tokens) -> Result<Vec<&'static str>> {
-    let before = server.set_tokens(tokens.clone())?;
-    let full = (tokens.full != before.full).then_some("http_token_file");
-    let read = (tokens.read != before.read).then_some("http_read_token_file");
+fn replace_tokens(
+    server: &HttpServer,
+    in_use: &mut Tokens,
+    tokens: Tokens,
+) -> Result<Vec<&'static str>> {
+    if tokens == Tokens::default() && *in_use != tokens {
+        bail!(
+            "a reload cannot remove the last HTTP token, since any user of this host could then read; restart the node"
+        );
+    }
+    server.set_tokens(tokens.clone())?;
+    let full = (tokens.full != in_use.full).then_some("http_token_file");
+    let read = (tokens.read != in_use.read).then_some("http_read_token_file");
+    *in_use = tokens;
     Ok(full.into_iter().chain(read).collect())
 }
 

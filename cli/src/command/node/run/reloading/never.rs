@@ -5,7 +5,7 @@ use std::future;
 use std::marker::PhantomData;
 
 use anyhow::Result;
-use rumormill_agent::HttpServer;
+use rumormill_agent::{HttpServer, Tokens};
 use rumormill_tokio::Cluster;
 
 use super::settings::{Arguments, Settings};
@@ -17,7 +17,12 @@ impl Reloading<'_> {
         Ok(Self(PhantomData))
     }
 
-    pub(super) async fn shutdown_requested(&mut self, _: &Cluster, _: Option<&HttpServer>) {
+    pub(super) async fn shutdown_requested(
+        &mut self,
+        _: &Cluster,
+        _: Option<&HttpServer>,
+        _: &mut Tokens,
+    ) {
         future::pending().await
     }
 

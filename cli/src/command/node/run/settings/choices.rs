@@ -13,7 +13,7 @@ const KEY_RECIPE: &str = "run `rumormill keygen group.key` on one host, copy tha
 
 /// Refuses a node that any host could join, and handlers that any user of this host could run.
 pub(super) fn check_key(settings: &Settings, has_secret: bool) -> Result<()> {
-    if has_secret || settings.insecure {
+    if has_secret || settings.node.insecure {
         return Ok(());
     }
     ensure!(
@@ -36,7 +36,7 @@ pub(super) fn check_stage(settings: &Settings) -> Result<()> {
         && settings.tls.is_none()
         && settings.config.encryption != Encryption::Require;
     ensure!(
-        settings.handlers.is_empty() || settings.insecure || !is_staged,
+        settings.handlers.is_empty() || settings.node.insecure || !is_staged,
         "the node has handlers but accepts unencrypted traffic, so anybody who reaches its port could run them; set \
          --encryption require. To let anybody run them instead, set `insecure` (--insecure)"
     );
@@ -45,11 +45,10 @@ pub(super) fn check_stage(settings: &Settings) -> Result<()> {
 
 /// Refuses a node of a real cluster that would lose its map without the user's knowledge.
 pub(super) fn check_storage(settings: &Settings) -> Result<()> {
-    // A scheduler's members return without their disks, and an overlay has no map.
-    let needs_no_disk =
-        settings.in_memory || settings.config.scheduler.is_some() || settings.is_overlay();
+    let needs_data_dir =
+        is_on_network(settings.bind) && settings.node.needs_data_dir(&settings.config);
     ensure!(
-        settings.data_dir.is_some() || needs_no_disk || !is_on_network(settings.bind),
+        settings.node.data_dir.is_some() || !needs_data_dir,
         "the node has no data directory, so stopping all nodes would erase the map; give each node its own, such as \
          --data-dir rumormill-data. To keep the map only in memory instead, set `in_memory` (--in-memory)"
     );

@@ -1,9 +1,9 @@
 //! Prints the effective settings, as a configuration file or as JSON.
 
 use anyhow::Result;
+use rumormill_tokio::cluster::settings::read::in_seconds;
 use serde_json::{Map, Value, json};
 
-use super::readers::in_seconds;
 use super::{Arguments, Settings};
 use crate::command::support::output::Output;
 
@@ -36,8 +36,8 @@ fn defaults(settings: &Settings) -> Value {
         "bind": settings.bind,
         "fanout_margin": config.fanout_margin,
         "gossip_interval": in_seconds(config.gossip_interval),
-        "in_memory": settings.in_memory,
-        "insecure": settings.insecure,
+        "in_memory": settings.node.in_memory,
+        "insecure": settings.node.insecure,
         "label": config.label,
         "lag_allowance": config.lag_allowance,
         "linger": in_seconds(config.linger),
@@ -63,7 +63,7 @@ fn defaults(settings: &Settings) -> Value {
     if settings.tls.is_some() {
         defaults["transport"] = json!(settings.transport);
     }
-    if settings.key_file.is_some() {
+    if settings.node.key_file.is_some() {
         defaults["encryption"] = json!(config.encryption);
         defaults["forward_secrecy"] = json!(config.forward_secrecy);
     }

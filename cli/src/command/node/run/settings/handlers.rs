@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use rumormill_agent::handlers::{Handler, MemberChange, Program, Trigger};
 use rumormill_tokio::cluster::ServiceError;
+use rumormill_tokio::cluster::settings::read::{self, seconds};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::readers::{self, seconds};
 use crate::command::node::run::errors::Errors;
 use crate::command::support::parse::{list, list_as};
 
@@ -31,11 +31,11 @@ pub(super) struct Table {
     command: Vec<String>,
     #[serde(default)]
     env: BTreeMap<String, String>,
-    #[serde(default, deserialize_with = "readers::duration::file", serialize_with = "seconds")]
+    #[serde(default, deserialize_with = "read::duration", serialize_with = "seconds")]
     timeout: Option<Duration>,
-    #[serde(default, deserialize_with = "readers::size::file")]
+    #[serde(default, deserialize_with = "read::size")]
     max_output: Option<u64>,
-    #[serde(default, deserialize_with = "readers::positive::file")]
+    #[serde(default, deserialize_with = "read::positive")]
     concurrency: Option<NonZeroU32>,
 }
 

@@ -11,22 +11,23 @@ use anyhow::{Context, Result, anyhow, ensure};
 use clap::builder::BoolishValueParser;
 use clap::{Arg, ArgAction, Args, Command, FromArgMatches};
 
-use super::renamed::Source;
+use super::source::Source;
 use crate::command::node::run::errors::Errors;
 
 /// The variable of `--config`.
 pub(super) const CONFIG: &str = "RUMORMILL_CONFIG";
 
-/// Overrides the settings whose variables are set. The error has a line for each invalid one.
-pub(super) fn apply(settings: &mut Source) -> Result<()> {
-    let mut errors = Errors::default();
+/// The settings in the valid variables. Records an error for each invalid one.
+pub(super) fn read(errors: &mut Errors) -> Source {
+    let mut settings = Source::default();
     for flag in flags() {
         let name = name(&flag);
         if let Some(value) = env::var_os(&name) {
-            errors.note(set(settings, &flag, &value).with_context(|| format!("cannot use {name}")));
+            let set = set(&mut settings, &flag, &value);
+            errors.note(set.with_context(|| format!("cannot use {name}")));
         }
     }
-    errors.conclude(())
+    settings
 }
 
 /// The names of the variables that are set.
