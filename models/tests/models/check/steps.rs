@@ -23,7 +23,7 @@ enum Bug {
     ChangesItsMind,
     /// Each proposal makes the node report its decision. Such a step changes no state, and sends nothing.
     ReportsAgain,
-    /// By chance, the node tells nobody. That outcome has the same state as the right one, and sends less.
+    /// By chance, the node confirms nothing. That outcome has the same state as the right one, and sends less.
     StaysSilent,
     /// The decision is not stored.
     Forgets,
@@ -37,12 +37,15 @@ struct Decider {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-struct Proposal(u8);
+enum Message {
+    Proposal(u8),
+    Confirmation,
+}
 
-wire_by_serde!(Proposal);
+wire_by_serde!(Message);
 
 impl<P: Peer> Protocol<P> for Decider {
-    type Message = Proposal;
+    type Message = Message;
     type Timer = Never;
     type Request = u8;
     type Notice = u8;
@@ -54,7 +57,7 @@ impl<P: Peer> Protocol<P> for Decider {
             (None, _) => {
                 self.decision = Some(value);
                 context.notify(value);
-                context.send_to_all(Proposal(value));
+                context.send_to_all(Message::Proposal(value));
             }
             (Some(_), Some(Bug::ChangesItsMind)) => self.decision = Some(value),
             (Some(decision), Some(Bug::ReportsAgain)) => context.notify(decision),
@@ -62,15 +65,11 @@ impl<P: Peer> Protocol<P> for Decider {
         }
     }
 
-    fn on_message(
-        &mut self,
-        context: &mut Context<'_, P, Self>,
-        from: P,
-        Proposal(value): Proposal,
-    ) {
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        let Message::Proposal(value) = message else { return };
         if self.decision.is_none() && (self.bug != Some(Bug::StaysSilent) || context.random(2) == 0)
         {
-            context.send(Proposal(value), &[from]);
+            context.send(Message::Confirmation, &[from]);
         }
         self.on_request(context, value);
     }
@@ -103,9 +102,10 @@ fn check<P: Peer>(bug: Option<Bug>) -> ClusterCheck<P, Decider> {
             step.before().decision.is_none_or(|it| step.after().decision == Some(it))
         })
         .every_step(CONFIRMS, |step| match step.event() {
-            Some(Event::Message { from, message }) if step.before().decision.is_none() => {
-                let copies = step.sent().filter(|sent| *sent == (*from, message)).count();
-                copies > step.sent().count() / 2
+            Some(Event::Message { from, message: Message::Proposal(_) })
+                if step.before().decision.is_none() =>
+            {
+                step.sent().any(|it| it == (*from, &Message::Confirmation))
             }
             _ => true,
         })
@@ -151,7 +151,7 @@ fn stress_finds_each_bug_of_a_step() -> Outcome {
     let summary = check(None).stress(0..60)?.to_string();
     assert!(!has_parts(summary, &["commits lost in a crash"]).contains(" 0  commits lost"));
     for (bug, property) in BUGS {
-        let error = check(Some(bug)).stress(0..100).err().ok_or("the bug has passed")?;
+        let error = check(Some(bug)).stress(0..100).err().ok_or(format!("{bug:?} has passed"))?;
         assert_eq!(error.property(), Some(property), "{bug:?}: {error}");
     }
     Ok(())
@@ -178,7 +178,7 @@ fn a_counterexample_shows_the_observers() {
 struct Volatile(BTreeSet<u8>);
 
 impl<P: Peer> Protocol<P> for Volatile {
-    type Message = Proposal;
+    type Message = Message;
     type Timer = Never;
     type Request = u8;
     type Notice = u8;
@@ -187,10 +187,11 @@ impl<P: Peer> Protocol<P> for Volatile {
         if self.0.insert(value) {
             context.notify(value);
         }
-        context.send_to_all(Proposal(value));
+        context.send_to_all(Message::Proposal(value));
     }
 
-    fn on_message(&mut self, context: &mut Context<'_, P, Self>, _: P, Proposal(value): Proposal) {
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, _: P, message: Message) {
+        let Message::Proposal(value) = message else { return };
         if self.0.insert(value) {
             context.notify(value);
         }
@@ -295,8 +296,12 @@ fn a_panic_or_a_missing_observer_fails_the_check_with_its_cause() {
 
 #[test]
 fn an_observer_that_grows_for_ever_is_named() {
-    let counts = volatile().observe(|steps: &mut u64, _| *steps += 1).always("true", |_| true);
-    let limits = Limits { states: 3000, ..Default::default() };
+    let counts = volatile()
+        .restarts(0)
+        .cold_start(false)
+        .observe(|steps: &mut u64, _| *steps += 1)
+        .always("true", |_| true);
+    let limits = Limits { states: 20_000, ..Default::default() };
     let error = counts.limits(limits).explore().expect_err("endless states");
     has_parts(error.to_string(), &["`observed` keeps growing"]);
 }
