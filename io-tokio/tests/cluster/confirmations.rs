@@ -65,7 +65,7 @@ async fn a_forgotten_member_has_left_on_all_nodes_and_rejoins_if_it_runs() -> Re
     network.partition([a.address(), b.address()], [c.address()]);
     let state = |at: &Cluster| at.member(c.id()).map(|member| member.state());
     until(|| [&a, &b].map(state) == [Some(MemberState::Failed); 2]).await;
-    assert_eq!(a.forget(&c.address().to_string())?.len(), 1);
+    assert_eq!(a.forget(c.address())?.len(), 1);
     find(&mut b.events(), |event| {
         matches!(event, Event::Left(it) if it.name() == "n2").then_some(())
     })
