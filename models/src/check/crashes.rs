@@ -38,7 +38,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// a random order. If a node adds a crashed peer later, the next round reports that peer again.
     ///
     /// Without a [`topology`](Self::topology), each node then needs a member list of its own, which limits a
-    /// simulation to 5,001 nodes.
+    /// simulation to 5,001 nodes. Each report takes time in proportion to the size of the view.
     #[doc(alias("failure_detector", "down"))]
     pub fn detection_delay(mut self, rounds: u32) -> Self {
         self.rounds.detection_delay = Some(rounds);
