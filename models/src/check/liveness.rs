@@ -61,17 +61,25 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         let liveness = Vec::from_iter(own.filter(|it| !it.1.kind.is_safety()).map(|it| it.0));
         let is_required = self.random_names().next().is_some();
         let limits = if is_required { self.limits } else { self.budget(0) };
-        match Convergence::survey(world.engine(), properties, &liveness, limits) {
+        let rendered = match Convergence::survey(world.engine(), properties, &liveness, limits) {
             Ok(Ok(convergence)) => {
                 let unvisited = convergence.starts().collect();
-                Ok(Ok(Survey { world, lazy_views: hosting.lazy_views, convergence, unvisited }))
+                let lazy_views = hosting.lazy_views;
+                return Ok(Ok(Survey { world, lazy_views, convergence, unvisited }));
             }
-            Ok(Err(Refutation::Safety(run))) => Err(self.refutation(&world, run, None)?),
-            Ok(Err(Refutation::Liveness(run))) => Err(self.divergence(&world, &run)?),
+            Ok(Err(Refutation::Safety(run))) => self.refutation(&world, run, None),
+            Ok(Err(Refutation::Liveness(run))) => self.divergence(&world, &run),
             Err(Undecided::World(WorldError::OrderMatters { .. })) if hosting.lazy_views => {
+                return self.survey(Hosting { lazy_views: false, ..hosting });
+            }
+            Err(why) => return Ok(Err(why)),
+        };
+        match rendered {
+            // The survey can stop before it has seen the protocol react to its view. Rendering then notices that.
+            Err(ExecutionError::World(WorldError::OrderMatters { .. })) if hosting.lazy_views => {
                 self.survey(Hosting { lazy_views: false, ..hosting })
             }
-            Err(why) => Ok(Err(why)),
+            rendered => Err(rendered?),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Tries a refuted liveness property under stronger assumptions, and tells the user under which it passes.
 //!
-//! Each *try* is the user's own check of that property, with a [premise](Premise) added and a small limit on the
+//! Each *try* is the user's own check of that property, with a [`Premise`] added and a small limit on the
 //! states. A try passes only if that limit has cut nothing short, since the user's higher limit then changes nothing.
 //!
 //! More assumptions leave fewer runs. So a counterexample under one premise also refutes each part of that premise,
@@ -43,6 +43,10 @@ const STRONG: [&[Assumption]; 5] = [
 
 const NONE_HELPS: &str = "  note: none of the checker's stronger assumptions helps";
 const UNDECIDED: &str = "  note: it is undecided whether a stronger assumption helps";
+const FEWER_MAY_SUFFICE: &str =
+    "  note: fewer of these assumptions may suffice, since a try with fewer has had no verdict";
+const WITHOUT_WRONG_TIMEOUTS: &str = "  note: the property passes on ordered links without faults, if no timer \
+    fires before the messages in flight have arrived; no real network promises that";
 const WRONG_TIMEOUT: &str = "  note: even without faults, the property fails if a timer fires before the messages \
     in flight have arrived; that also happens in a real network, so the protocol must recover";
 
@@ -91,11 +95,7 @@ impl<X: Protocol<ModelPeer>> Tries<X> {
     fn advice(mut self) -> Vec<String> {
         let with_short_delays = self.outcome(&self.strong_premise(STRONGEST));
         if let Some(premise) = self.find_passing() {
-            let conditions = Vec::from_iter(premise.iter().map(|it| it.condition())).join(" and ");
-            let edit = self.check.assuming(&premise).1.instruction();
-            return vec![format!(
-                "  help: the property passes {conditions}; if you can assume that, {edit}"
-            )];
+            return self.recommend(&premise);
         }
         let needs_short_delays = with_short_delays == Outcome::Passes
             && self.is_refuted(&self.strong_premise(WITH_WRONG_TIMEOUTS));
@@ -106,18 +106,32 @@ impl<X: Protocol<ModelPeer>> Tries<X> {
         } else {
             UNDECIDED
         };
+        let no_verdict = format!("no verdict within {} states", self.check.limits.states);
         let mut lines = vec![headline.into()];
         lines.extend(self.list(Outcome::Fails, "still fails"));
-        lines.extend(self.list(
-            Outcome::Undecided,
-            &format!("no verdict within {} states", self.check.limits.states),
-        ));
+        lines.extend(self.list(Outcome::Undecided, &no_verdict));
         lines.extend(self.list(Outcome::Refused, "not possible with this check's settings"));
+        if with_short_delays == Outcome::Passes && !needs_short_delays {
+            lines.push(WITHOUT_WRONG_TIMEOUTS.into());
+        }
         lines
     }
 
+    /// The lines that recommend a premise under which the property passes.
+    fn recommend(&self, premise: &Premise) -> Vec<String> {
+        let conditions = Vec::from_iter(premise.iter().map(|it| it.condition())).join(" and ");
+        let edit = self.check.assuming(premise).1.instruction();
+        let help =
+            format!("  help: the property passes {conditions}; if you can assume that, {edit}");
+        let may_suffice = |(tried, outcome): &(Premise, Outcome)| {
+            *outcome == Outcome::Undecided && tried.is_subset(premise) && !self.is_refuted(tried)
+        };
+        let caveat = self.outcomes.iter().any(may_suffice).then(|| FEWER_MAY_SUFFICE.into());
+        [help].into_iter().chain(caveat).collect()
+    }
+
     /// A premise under which the property passes: a single assumption if possible, and otherwise a combination
-    /// from which no assumption can be left out.
+    /// without the assumptions that it has proved not to need.
     fn find_passing(&mut self) -> Option<Premise> {
         let strong = STRONG.map(|further| self.strong_premise(further));
         let passing = strong.iter().find(|it| self.outcome(it) == Outcome::Passes).cloned();

@@ -2,11 +2,12 @@
 
 use rumormill_contract::{Context, Never, Protocol, Ticks};
 use rumormill_engine::ModelPeer;
-use rumormill_engine::explore::PropertyKind;
+use rumormill_engine::explore::{Limits, PropertyKind};
 use rumormill_models::check::CheckError;
 use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState};
 use serde::{Deserialize, Serialize};
 
+use super::convergence::advice::without_advice;
 use super::{has_parts, refuted};
 
 const COORDINATOR: ModelPeer = ModelPeer(0);
@@ -106,21 +107,33 @@ fn a_summary_says_which_part_of_a_run_is_bounded() -> Result<(), CheckError> {
 #[test]
 fn bugs_that_need_three_messages_in_flight_are_found() -> Result<(), CheckError> {
     for bug in [Bug::Forgets, Bug::Wavers] {
-        let check = commit(Some(bug)).eventually_always("all agree", agree);
+        let faulty = commit(Some(bug)).limits(without_advice());
+        let check = faulty.clone().eventually_always("all agree", agree);
         let text = refuted(check.clone(), &["✗ eventually always: all agree", "for ever"]);
         assert!(!text.contains("full network"));
         let parts = ["all agree (up to 2 messages in flight)", "`all agree` may fail with more"];
         has_parts(check.in_flight(2).explore()?.to_string(), &parts);
 
         let recurs = ClusterProperty::new("all agree", PropertyKind::AgainIfFair, agree);
-        refuted(commit(Some(bug)).properties([recurs]), &["strong fairness: all agree"]);
+        refuted(faulty.properties([recurs]), &["strong fairness: all agree"]);
     }
     Ok(())
 }
 
 #[test]
+fn no_assumption_is_recommended_that_passes_only_with_a_low_limit() -> Result<(), CheckError> {
+    let check = commit(Some(Bug::Forgets)).eventually_always("all agree", agree);
+    let low = Limits { states: 20_000, ..Limits::default() };
+    let lossless = check.clone().loss(false).limits(low).explore()?;
+    has_parts(lossless.to_string(), &["up to 2 messages in flight"]);
+    assert!(!refuted(check, &["no verdict within 20000 states"]).contains("help:"));
+    Ok(())
+}
+
+#[test]
 fn random_scheduling_does_not_excuse_these_bugs() -> Result<(), CheckError> {
-    let check = |bug| commit(bug).eventually_always_if_random("all agree", agree);
+    let check =
+        |bug| commit(bug).limits(without_advice()).eventually_always_if_random("all agree", agree);
     refuted(
         check(Some(Bug::Forgets)),
         &["✗ eventually always, under random scheduling: all agree"],

@@ -11,6 +11,7 @@ use rumormill_models::{ClusterCheck, ClusterProperty};
 use serde::{Deserialize, Serialize};
 
 use super::{has_parts, refuted};
+use advice::without_advice;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Way {
@@ -113,8 +114,9 @@ fn a_restart_can_erase_the_only_copy() -> Result<(), CheckError> {
 #[test]
 fn a_greeting_survives_suspicions_but_no_loss() -> Result<(), CheckError> {
     for property in [stays(), recurs()] {
-        let check = spread(Way::Greet).nodes(2).properties([property]);
+        let check = spread(Way::Greet).nodes(2).properties([property]).limits(without_advice());
         refuted(check.clone(), &["is lost", "the run can end here"]);
+        refuted(check.clone().cold_start(false), &["the run can end here"]);
         check.loss(false).restarts(0).explore()?;
     }
     Ok(())

@@ -98,7 +98,7 @@ fn delta(stores_counter: bool) -> ClusterCheck<ModelPeer, Replica> {
         .requests([(0, 1), (0, 2)])
         .requests_in_order(true)
         .eventually_always("all agree", |all| all.agree_on(|it| it.set))
-        .limits(Limits { states: 100_000, ..Limits::default() })
+        .limits(Limits { states: 100_000, first_refutation: true, ..Limits::default() })
 }
 
 #[test]

@@ -102,9 +102,9 @@ fn check(ignores_grafts: bool) -> ClusterCheck<ModelPeer, Mesh> {
 fn only_both_assumptions_tell_the_correct_mesh_from_the_faulty_one() -> Result<(), CheckError> {
     check(false).delays(Delays::Short).ordered_links(true).explore()?;
     let faulty = refuted(check(true).delays(Delays::Short).ordered_links(true), &["two ends"]);
-    assert!(!faulty.contains("rules out"));
+    assert!(!faulty.contains("help:"));
 
-    refuted(check(false).delays(Delays::Short), &["`ordered_links(true)` rules out this run"]);
-    refuted(check(false).ordered_links(true), &["a timer fires before the messages in flight"]);
+    refuted(check(false).delays(Delays::Short), &["add `.ordered_links(true)`"]);
+    refuted(check(false).ordered_links(true), &["no timer fires before the messages in flight"]);
     Ok(())
 }

@@ -2,9 +2,9 @@
 
 use rumormill_contract::Protocol;
 use rumormill_engine::ModelPeer;
-use rumormill_engine::explore::Limits;
+use rumormill_engine::explore::{Limits, PropertyKind};
 use rumormill_models::check::Delays;
-use rumormill_models::{ClusterCheck, ClusterState};
+use rumormill_models::{ClusterCheck, ClusterProperty, ClusterState};
 
 use super::{Replica, Way, spread};
 use crate::check::{has_parts, refuted};
@@ -15,6 +15,11 @@ pub(in crate::check) const FAIR: &str = "eventually_always";
 pub(in crate::check) const RANDOM: &str = "eventually_always_if_random";
 
 type Check<X> = ClusterCheck<ModelPeer, X>;
+
+/// The default limits, for a test that needs only the counterexample.
+pub(in crate::check) fn without_advice() -> Limits {
+    Limits { first_refutation: true, ..Limits::default() }
+}
 
 /// Adds a liveness property by the method of this name.
 pub(in crate::check) fn stating<X: Protocol<ModelPeer>>(
@@ -116,23 +121,28 @@ fn none_helps_only_if_each_try_has_a_counterexample() {
 
 #[test]
 fn a_try_that_a_limit_cuts_short_is_undecided() {
-    // The stuck nodes are found at once, but the check without restarts has thousands of states.
-    let check = spread(Way::Gossip).limits(Limits { states: 30, ..Limits::default() });
-    let check = check.eventually_always("goal", all_have_it).cold_start(false);
-    let text = refuted(check, &[UNDECIDED, "no verdict within 30 states: `.restarts(0)"]);
+    // The stuck nodes are found at once, but a state graph without restarts has more than 30 states.
+    let small =
+        spread(Way::Gossip).limits(Limits { states: 30, ..Limits::default() }).cold_start(false);
+    let recurs = ClusterProperty::new("goal", PropertyKind::AgainIfFair, all_have_it);
+    let text =
+        refuted(small.clone().properties([recurs]), &[UNDECIDED, "no verdict within 30 states"]);
     assert!(!text.contains("help:") && !text.contains(NONE_HELPS));
+
+    // Random scheduling needs no state graph.
+    assert_helps(small, FAIR, all_have_it, "fewer of these assumptions may suffice");
 }
 
 #[test]
 fn the_tries_are_deterministic_and_can_be_skipped() {
     assert_eq!(expiring().explore(), expiring().explore());
-    let hasty = expiring().limits(Limits { first_refutation: true, ..Limits::default() });
+    let hasty = expiring().limits(without_advice());
     assert!(!refuted(hasty, &["stuck state"]).contains("assumption"));
 }
 
 #[test]
 fn the_text_and_the_page_show_the_stuck_state_and_the_advice() {
-    let error = expiring().explore().expect_err("the copy expires");
+    let error = expiring().restarts(0).explore().expect_err("the copy expires");
     let parts = [
         "stuck state, in which the cycle begins and ends",
         "timers of node 0: Period",

@@ -2,14 +2,14 @@
 
 use rumormill_contract::{Context, Never, Protocol, Ticks};
 use rumormill_engine::ModelPeer;
-use rumormill_models::check::CheckError;
 use rumormill_models::{ClusterCheck, ClusterState};
 use serde::{Deserialize, Serialize};
 
+use crate::check::convergence::advice::{FAIR, NONE_HELPS, RANDOM, assert_helps, stating};
 use crate::check::{has_parts, refuted};
 
 /// The number of equal answers in a row after which a node decides.
-const BETA: u8 = 2;
+const BETA: u8 = 3;
 /// The most answers by which one colour can lead. Saturating there keeps the states finite.
 const MAX_LEAD: i8 = 1;
 
@@ -81,7 +81,7 @@ impl Protocol<ModelPeer> for Snowball {
     }
 }
 
-/// Node 0 prefers red, and the others prefer blue.
+/// Two nodes that begin with different colours. Neither crashes, since a lone node has nobody to ask.
 fn snowball(has_bug: bool) -> ClusterCheck<ModelPeer, Snowball> {
     let node = move |me| Snowball {
         has_bug,
@@ -90,7 +90,7 @@ fn snowball(has_bug: bool) -> ClusterCheck<ModelPeer, Snowball> {
         last_was_red: false,
         streak: 0,
     };
-    ClusterCheck::from_fn(node)
+    ClusterCheck::from_fn(node).nodes(2).restarts(0)
 }
 
 fn all_decide(all: &ClusterState<'_, ModelPeer, Snowball>) -> bool {
@@ -98,24 +98,26 @@ fn all_decide(all: &ClusterState<'_, ModelPeer, Snowball>) -> bool {
 }
 
 #[test]
-fn scratch() {
-    for (n, r) in [(2, 0), (2, 1), (3, 0)] {
-        for bug in [false, true] {
-            for random in [false, true] {
-                let t = std::time::Instant::now();
-                let c =
-                    snowball(bug).nodes(n).restarts(r).limits(rumormill_engine::explore::Limits {
-                        states: 300_000,
-                        ..Default::default()
-                    });
-                let c = if random {
-                    c.eventually_always_if_random("d", all_decide)
-                } else {
-                    c.eventually_always("d", all_decide)
-                };
-                let text = c.explore().map_or_else(|e| e.to_string(), |s| s.to_string());
-                println!("== {n} {r} {bug} {random} {:?}\n{text}", t.elapsed());
-            }
-        }
+fn correct_snowball_is_told_to_assume_random_scheduling() {
+    let advice = "passes under random scheduling; if you can assume that, state it with `eventually_always_if_random`";
+    assert_helps(snowball(false), FAIR, all_decide, advice);
+}
+
+#[test]
+fn faulty_snowball_is_told_that_no_assumption_helps() {
+    for method in [FAIR, RANDOM] {
+        let text = refuted(stating(snowball(true), method, all_decide), &[NONE_HELPS]);
+        assert!(!text.contains("help:"));
     }
+}
+
+/// The faulty nodes are doomed from their start, but only a later state shows why.
+#[test]
+fn a_trap_shows_the_field_that_goes_round_in_circles() {
+    let check = stating(snowball(true), RANDOM, all_decide);
+    let parts =
+        ["receives from node", "stuck state", "node 0, node 1: state.streak is 0 or 1 or 2"];
+    let text = refuted(check.clone(), &parts);
+    assert!(!text.contains("state.prefers_red is") && !text.contains("state.lead is"));
+    has_parts(check.explore().expect_err("no node decides").html(), &parts);
 }
