@@ -55,15 +55,15 @@ pub enum Trigger {
 pub enum MemberChange {
     /// A member has joined.
     Joined,
-    /// Its name or its tags have changed.
+    /// The member's name or its tags have changed.
     Described,
-    /// It is suspected of having failed.
+    /// The member is suspected of having failed.
     Suspected,
-    /// It has turned out to be alive.
+    /// The member has turned out to be alive.
     Recovered,
-    /// It has failed.
+    /// The member has failed.
     Failed,
-    /// It has left.
+    /// The member has left.
     Left,
 }
 

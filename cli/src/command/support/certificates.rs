@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use rumormill_tokio::cluster::Transport;
 use rumormill_tokio::cluster::tls::{ServerCertificate, TlsConfig};
+use rumormill_tokio::cluster::{Settings, Transport};
+
+use super::parse::flag;
 
 pub(crate) const HEADING: &str = "Mutual TLS";
 
@@ -34,26 +36,15 @@ pub(crate) struct MutualTls {
 impl MutualTls {
     /// The TLS configuration, or `None` if no TLS flag is given.
     pub(crate) fn config(&self, transport: Option<Transport>) -> Result<Option<TlsConfig>> {
-        let Self { tls_cert, tls_key, tls_ca, tls_name, tls_crl } = self;
-        match (tls_cert, tls_key, tls_ca, &tls_name[..]) {
-            (None, None, None, []) if tls_crl.is_none() => Ok(None),
-            _ if transport == Some(Transport::Udp) => bail!("TLS needs TCP; leave --transport out"),
-            (Some(certificate), Some(key), Some(ca), [name, others @ ..]) => {
-                let config = TlsConfig::new(certificate, key, ca, name);
-                let config = others.iter().fold(config, TlsConfig::name);
-                Ok(Some(tls_crl.iter().fold(config, TlsConfig::crl)))
-            }
-            _ => {
-                let missing = [
-                    tls_cert.is_none().then_some("--tls-cert"),
-                    tls_key.is_none().then_some("--tls-key"),
-                    tls_ca.is_none().then_some("--tls-ca"),
-                    tls_name.is_empty().then_some("--tls-name"),
-                ];
-                let missing: Vec<_> = missing.into_iter().flatten().collect();
-                bail!("mutual TLS also needs {}", missing.join(" and "))
-            }
-        }
+        let Self { tls_cert, tls_key, tls_ca, tls_name, tls_crl } = self.clone();
+        let mut settings = Settings::default();
+        settings.transport = transport;
+        settings.tls_cert = tls_cert;
+        settings.tls_key = tls_key;
+        settings.tls_ca = tls_ca;
+        settings.tls_name = tls_name;
+        settings.tls_crl = tls_crl;
+        settings.tls().map_err(|error| anyhow!(error.describe(flag)))
     }
 }
 

@@ -33,6 +33,7 @@ use rumormill_tokio::cluster::{
 use super::errors::Errors;
 use super::operation::{Operation, check_host};
 use crate::command::support::output::log_warn;
+use crate::command::support::parse::flag;
 use crate::command::support::{certificates, keys, logs, parse};
 
 /// Warns about environment variables that have the `RUMORMILL_` prefix, but match no setting.
@@ -190,11 +191,6 @@ impl Settings {
         let tags = self.config.tags.iter();
         self.node.tag = tags.map(|(key, value)| format!("{key}={value}")).collect();
     }
-}
-
-/// The flag of a key.
-fn flag(key: &str) -> String {
-    format!("--{}", key.replace('_', "-"))
 }
 
 /// The library's error, in the terms of the command.

@@ -137,3 +137,64 @@ where
     let value = text.parse().ok().filter(|value| range.contains(value));
     value.ok_or_else(|| format!("give {what} from {} to {}", range.start(), range.end()))
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_size_is_its_number_times_its_unit(number in 1..1_u64 << 20, space in " ?") {
+            for (unit, bytes) in [("", 1), ("kb", 1000), ("MiB", 1 << 20), ("GB", 1_000_000_000)] {
+                prop_assert_eq!(size(&format!("{number}{space}{unit}")), Ok(number * bytes));
+            }
+        }
+
+        #[test]
+        fn any_text_is_a_positive_size_or_refused(text in "-?[0-9.]{0,22}(|M|MiB|e9|inf|\\PC)") {
+            prop_assert!(size(&text).map_or_else(|advice| advice.contains("such as"), |it| it > 0));
+        }
+    }
+
+    #[test]
+    fn a_number_outside_its_range_is_refused_with_the_range() {
+        assert_eq!((whole(1..=250, "1"), whole(1..=250, "250")), (Ok(1_u32), Ok(250)));
+        for wrong in ["0", "251", "-1", "2.5", "many", "", "99999999999999"] {
+            let advice = Err("give a whole number from 1 to 250".into());
+            assert_eq!(whole(1..=250_u32, wrong), advice, "{wrong}");
+        }
+        assert_eq!(number(0.0..=1.0, "0.5"), Ok(0.5));
+        for wrong in ["1.1", "NaN", "half"] {
+            assert_eq!(number(0.0..=1.0, wrong), Err("give a number from 0 to 1".into()));
+        }
+    }
+
+    #[test]
+    fn a_time_has_a_unit() {
+        let times = ["500ms", "10s", "0.5m", "1h"];
+        let times = times.map(|text| duration(text).map(|it| it.as_millis()));
+        assert_eq!(times, [500, 10_000, 30_000, 3_600_000].map(Ok));
+        for wrong in ["10", "0s", "-1s", "1e99s", "NaNs", "s", "1d"] {
+            assert!(duration(wrong).is_err_and(|advice| advice.contains("such as")), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_is_incomplete_is_refused_with_the_missing_part() {
+        assert_eq!(address("[fe80::1%2]:7"), Ok("[fe80::1%2]:7".parse().expect("an address")));
+        assert_eq!(address("[10.0.0.1]:0"), Ok(([10, 0, 0, 1], 0).into()));
+        for (wrong, advice) in [
+            ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
+            ("::1", "add brackets and the port, such as [::1]:7101"),
+            ("fd00::5:7102", "such as [fd00::5]:7102"),
+            ("[fe80::1%eth0]:7101", "give the interface by its number"),
+            ("localhost:7101", "host names are not looked up"),
+            ("127.0.0.1:70000", "give an IP address and a port"),
+        ] {
+            let error = address(wrong).expect_err(wrong);
+            assert!(error.contains(advice), "{wrong}: {error}");
+        }
+    }
+}

@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::handlers;
 use crate::command::support::logs;
-use crate::command::support::parse::{list, size, whole};
+use crate::command::support::parse::{size, whole};
 
 const HTTP: &str = "HTTP";
 const DIAGNOSTICS: &str = "Logs and diagnostics";
@@ -44,7 +44,7 @@ pub(super) struct AgentSettings {
     /// A host name that the HTTP server accepts besides `localhost` and IP addresses; may be repeated
     #[arg(long, value_name = "NAME")]
     #[arg(help_heading = HTTP, hide_short_help = true)]
-    #[serde(deserialize_with = "list")]
+    #[serde(deserialize_with = "read::list")]
     pub(super) http_host: Vec<String>,
     /// Serve HTTPS, with the certificate and its intermediate CAs in this PEM file
     #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]

@@ -13,7 +13,6 @@ use rumormill_tokio::cluster::settings::read::{self, seconds};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::command::node::run::errors::Errors;
-use crate::command::support::parse::{list, list_as};
 
 /// The default concurrency of a query handler. Other handlers default to one run at a time, which
 /// keeps their events in order.
@@ -27,7 +26,7 @@ pub(super) struct Table {
     topic: Option<String>,
     prefix: Option<String>,
     members: Option<Vec<MemberChange>>,
-    #[serde(deserialize_with = "list")]
+    #[serde(deserialize_with = "read::list")]
     command: Vec<String>,
     #[serde(default)]
     env: BTreeMap<String, String>,
@@ -40,7 +39,7 @@ pub(super) struct Table {
 }
 
 pub(super) fn tables<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Table>, D::Error> {
-    list_as("tables that begin with [[handler]], in double brackets", file)
+    read::list_as("tables that begin with [[handler]], in double brackets", file)
 }
 
 /// Converts the valid tables into handlers, and records an error for each invalid one. `directory`
