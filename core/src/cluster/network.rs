@@ -78,7 +78,7 @@ pub struct Datagram {
     pub source: SocketAddr,
     /// The address to which the sender has sent it.
     pub destination: SocketAddr,
-    /// Its bytes.
+    /// The bytes of the datagram.
     pub contents: Vec<u8>,
     /// Whether it is data under congestion control.
     pub is_paced: bool,
@@ -230,7 +230,7 @@ impl Network {
 
 /// # Another order of events
 ///
-/// These are the parts of `step` and `run_for`.
+/// The following methods are the parts of `step` and `run_for`.
 impl Network {
     /// Sends those datagrams of a node that pass `filter`. A datagram without delay is delivered at
     /// once.

@@ -19,7 +19,7 @@ const IPV6_HEADERS: usize = 48;
 pub struct Traffic {
     /// The datagrams that were sent.
     pub datagrams: u64,
-    /// Their bytes, with the headers of IP and UDP.
+    /// The bytes of the sent datagrams, with the headers of IP and UDP.
     pub bytes: u64,
     /// The datagrams that were lost at random, were cut off, exceeded an MTU, or had no receiver.
     pub lost: u64,
