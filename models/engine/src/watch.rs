@@ -46,7 +46,7 @@ impl<P: Peer, X: Protocol<P>> Watch<P, X> {
         self.properties.push((name, Arc::new(holds)));
     }
 
-    /// Adds a function that updates the observer of type `T` after every step.
+    /// Adds an observer of type `T`, and the function that updates it after every step.
     pub fn add_observer<T: Observed>(
         &mut self,
         update: impl Fn(&mut T, &Step<'_, P, X>) + Send + Sync + 'static,
@@ -68,6 +68,12 @@ impl<P: Peer, X: Protocol<P>> Watch<P, X> {
         self.properties.iter().map(|(name, _)| *name)
     }
 
+    /// The name of a type that several observers have. Properties could not tell these observers apart.
+    pub fn repeated_type(&self) -> Option<&'static str> {
+        let names = || self.updates.iter().map(|(name, _)| *name);
+        names().find(|name| names().filter(|other| other == name).count() > 1)
+    }
+
     /// A copy for an engine that checks no property.
     pub fn observers_only(&self) -> Self {
         Self { properties: Vec::new(), ..self.clone() }
@@ -80,17 +86,20 @@ impl<P: Peer, X: Protocol<P>> Watch<P, X> {
 
     /// Records a step in the memory of its node. A panic of the user's code becomes a [`Finding`].
     pub fn record(&self, memory: &mut Memory, transition: &Transition<'_, P, X>) {
-        let earlier = memory.clone();
-        let step = Step { transition, memory: &earlier };
-        for (name, holds) in &self.properties {
-            memory.note(find(name, &mut || holds(&step)));
-        }
+        let before = memory.clone();
         for (name, update) in &self.updates {
+            let so_far = memory.clone();
+            let step = Step { transition, memory_before: &before, memory_after: &so_far };
             let finding = find(name, &mut || {
                 update(memory, &step);
                 true
             });
             memory.note(finding);
+        }
+        let after = memory.clone();
+        let step = Step { transition, memory_before: &before, memory_after: &after };
+        for (name, holds) in &self.properties {
+            memory.note(find(name, &mut || holds(&step)));
         }
     }
 }

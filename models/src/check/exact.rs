@@ -69,6 +69,7 @@ struct Distribution {
     states: usize,
     /// The number of ways in which the jitter can spread the timers from the start over the rounds.
     first_rounds: usize,
+    has_random_durations: bool,
     /// Whether the first timers can fire while messages are in flight.
     has_early_timers: bool,
 }
@@ -142,6 +143,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// - The check has [`crashes`](Self::crashes) or a [`duplicate_rate`](Self::duplicate_rate).
     /// - The protocol misbehaves as in [`explore`](Self::explore), or has no room for a request.
     /// - The states, or the outcomes of one round, exceed the [`limits`](Self::limits).
+    /// - Timers with [random durations](rumormill_contract::Context::set_timer_between) race in too many ways.
     /// - A timer waits for over 1,000 rounds, or the waiting needs over a million states.
     #[doc(alias("probability", "expected"))]
     pub fn exact(&self, property: &str, rounds: usize) -> Result<Probabilities, CheckError> {
@@ -152,6 +154,10 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
         within("the number of rounds", rounds, 0..=MAX_ROUNDS)?;
         let solve = || catching(|| self.solve_for_orders(hosting, &goal, rounds));
         let (distribution, kept) = while_printing("computing exact probabilities", solve)?;
+        // A protocol draws its durations so that its timers race. One fixed winner would answer another question.
+        if distribution.has_random_durations && kept.contains(&Order::Timers) {
+            return Err(CheckError::WideRanges);
+        }
         Ok(Probabilities {
             property: goal.name,
             nodes: hosting.nodes,
@@ -275,6 +281,7 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
             timers,
             states: explored.graph.states() as usize,
             first_rounds,
+            has_random_durations: world.engine().has_random_durations(),
             has_early_timers,
         })
     }
@@ -362,6 +369,7 @@ fn without_rounds<X: Protocol<ModelPeer>>(
         timers: Durations::default(),
         states: first.states().count(),
         first_rounds: 1,
+        has_random_durations: false,
         has_early_timers: false,
     })
 }

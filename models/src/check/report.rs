@@ -275,6 +275,19 @@ pub enum CheckError {
         /// The number of rounds for which it waits.
         rounds: u32,
     },
+    /// The result of `exact` depends on the order of timers with random durations, and their ticks have too many
+    /// combinations.
+    #[error(
+        "`exact` cannot afford to order the timers, since some have random durations with too many \
+         values; use `simulate`, or divide all durations by a common factor"
+    )]
+    WideRanges,
+    /// Two [observers](super::ClusterCheck::observe) have the type of this name.
+    #[error(
+        "two observers have the type `{0}`, but properties find an observer by its type; \
+         observe one struct with both values"
+    )]
+    RepeatedObserver(&'static str),
     /// The explorer cannot listen on its port.
     #[error("cannot serve the explorer: {0}; choose another port, or 0 for any free one")]
     Serve(std::io::ErrorKind),

@@ -160,6 +160,9 @@ impl fmt::Display for Ignored {
 impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Fails if the engine refuses a setting of this check.
     pub(super) fn admit(&self, engine: Engine) -> Result<Ignored, CheckError> {
+        if let Some(name) = self.watch.repeated_type() {
+            return Err(CheckError::RepeatedObserver(name));
+        }
         let settings = Settings {
             hosting: self.hosting,
             rounds: self.rounds,

@@ -54,8 +54,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// for its history. An observer begins as `T::default()`, and survives restarts. `update` runs after every
     /// [step](Step) of its node.
     ///
-    /// Properties read an observer by its type, with [`ClusterState::observed`](crate::ClusterState::observed) or
-    /// [`Step::observed`]. Two calls with the same type update the same observer, in their order.
+    /// Properties read an observer by its type, with [`ClusterState::observed`](crate::ClusterState::observed),
+    /// [`Step::observed_before`] or [`Step::observed_after`]. So every engine refuses two observers of one type. Use
+    /// one struct for both values instead.
     ///
     /// `explore` and `exact` tell states apart by their observers. So keep an observer small and finite: a set of
     /// values is fine, but a count of periodic steps must saturate.

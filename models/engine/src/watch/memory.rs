@@ -71,11 +71,9 @@ impl Memory {
             .unwrap_or_else(|| panic!("no observer has the type `{name}`; add one with `observe`"))
     }
 
-    /// Adds an observer with the default value, unless there is one of this type.
+    /// Adds an observer with the default value.
     pub(super) fn add<T: Observed>(&mut self) {
-        if self.observers.iter().all(|it| downcast::<T>(&**it).is_none()) {
-            self.observers.push(Arc::new(T::default()));
-        }
+        self.observers.push(Arc::new(T::default()));
     }
 
     pub(super) fn update<T: Observed>(&mut self, update: impl Fn(&mut T)) {

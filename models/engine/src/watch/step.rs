@@ -56,7 +56,8 @@ impl<'a, P: Peer, X: Protocol<P>> Transition<'a, P, X> {
 /// reports. The [recovery](Self::is_recovery) of a durable node is a step, too.
 pub struct Step<'a, P: Peer, X: Protocol<P>> {
     pub(super) transition: &'a Transition<'a, P, X>,
-    pub(super) memory: &'a Memory,
+    pub(super) memory_before: &'a Memory,
+    pub(super) memory_after: &'a Memory,
 }
 
 impl<'a, P: Peer, X: Protocol<P>> Step<'a, P, X> {
@@ -104,11 +105,20 @@ impl<'a, P: Peer, X: Protocol<P>> Step<'a, P, X> {
         self.transition.notices.iter().copied()
     }
 
-    /// The node's observer of type `T`, as it was **before** the step.
+    /// The node's observer of type `T` before the step.
     ///
     /// # Panics
     /// If the check has no such observer. The check then fails with that reason.
-    pub fn observed<T: Observed>(&self) -> &'a T {
-        self.memory.get()
+    pub fn observed_before<T: Observed>(&self) -> &'a T {
+        self.memory_before.get()
+    }
+
+    /// The node's observer of type `T` after the step. Observers are updated in the order in which they were added,
+    /// so the update of one observer sees the new values of the earlier ones only.
+    ///
+    /// # Panics
+    /// If the check has no such observer. The check then fails with that reason.
+    pub fn observed_after<T: Observed>(&self) -> &'a T {
+        self.memory_after.get()
     }
 }

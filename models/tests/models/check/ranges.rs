@@ -7,6 +7,7 @@ use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::{Limits, Property, PropertyKind, explore};
 use rumormill_engine::world::{Scheduler, Setting, World, group};
 use rumormill_models::ClusterCheck;
+use rumormill_models::check::CheckError;
 use serde::{Deserialize, Serialize};
 
 use super::{assert_frequency, has_parts, refuted};
@@ -123,9 +124,10 @@ fn wide_ranges_that_cannot_race_cost_nothing() -> Outcome {
 }
 
 #[test]
-fn exact_says_what_a_wide_range_has_made_it_leave_out() -> Outcome {
-    let racing = race(&[(1, 1000), (1, 1000)], false).exact("goal", 0)?;
-    has_parts(racing.to_string(), &["only one order of a node's timers"]);
+fn exact_refuses_a_race_of_wide_ranges_and_says_if_it_leaves_out_the_jitter() -> Outcome {
+    for (ranges, at_start) in [([(1, 1000), (1, 1000)], false), ([(100, 300), (150, 150)], true)] {
+        assert_eq!(race(&ranges, at_start).exact("goal", 0), Err(CheckError::WideRanges));
+    }
     let jittered = race(&[(1, 300)], true).round_length(Ticks(100)).exact("goal", 1)?;
     has_parts(jittered.to_string(), &["leaves out the jitter"]);
     Ok(())

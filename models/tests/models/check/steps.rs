@@ -9,7 +9,7 @@ use rumormill_contract::{
 use rumormill_engine::ModelPeer;
 use rumormill_engine::explore::Limits;
 use rumormill_models::ClusterCheck;
-use rumormill_models::check::Topology;
+use rumormill_models::check::{CheckError, Topology};
 use serde::{Deserialize, Serialize};
 use stateright::{Checker, Model};
 
@@ -206,7 +206,7 @@ fn reports_once<P: Peer>() -> ClusterCheck<P, Volatile> {
     volatile()
         .observe(|seen: &mut BTreeSet<u8>, step| seen.extend(step.notices()))
         .every_step(ONCE, |step| {
-            step.notices().all(|it| !step.observed::<BTreeSet<u8>>().contains(it))
+            step.notices().all(|it| !step.observed_before::<BTreeSet<u8>>().contains(it))
         })
 }
 
@@ -262,15 +262,28 @@ fn liveness_and_exact_read_observers() -> Outcome {
 }
 
 #[test]
-fn two_observers_of_one_type_share_their_state() -> Outcome {
-    let check = volatile().restarts(0);
-    let check =
-        check.observe(|number: &mut u8, _| *number = 1).observe(|flag: &mut bool, _| *flag = true);
-    let check = check.observe(|number: &mut u8, _| *number *= 5);
-    let all_updated = check.always("all are updated", |cluster| {
-        cluster.observed::<u8>().zip(cluster.observed::<bool>()).all(|both| both == (&5, &true))
-    });
-    all_updated.explore()?;
+fn observers_are_told_apart_by_their_types() -> Outcome {
+    fn two<P: Peer>() -> ClusterCheck<P, Volatile> {
+        volatile()
+            .observe(|number: &mut u8, _| *number = 5)
+            .observe(|copy: &mut u16, step| *copy = u16::from(*step.observed_after::<u8>()))
+            .every_step("both are updated", |step| *step.observed_after::<u16>() == 5)
+            .sometimes("goal", |_| true)
+    }
+    fn repeated<P: Peer>() -> ClusterCheck<P, Volatile> {
+        two().observe(|_: &mut u8, _| {})
+    }
+    two().explore()?;
+    for error in [
+        repeated().explore().err(),
+        repeated().sample(0..1).err(),
+        repeated().stateright_model().err(),
+        repeated().exact("goal", 0).err(),
+        repeated().simulate("goal", [2], 0..1).err(),
+        repeated().stress(0..1).err(),
+    ] {
+        assert_eq!(error, Some(CheckError::RepeatedObserver("u8")));
+    }
     Ok(())
 }
 

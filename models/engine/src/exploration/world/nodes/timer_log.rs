@@ -53,6 +53,13 @@ impl Engine {
         named
     }
 
+    /// Whether any step so far has set a timer with a random duration.
+    pub fn has_random_durations(&self) -> bool {
+        let machines = &self.steps().machines;
+        let mut spans = machines.timer_log().settings.iter().flat_map(Settings::values);
+        spans.any(|span| span.shortest < span.longest)
+    }
+
     /// The number of ways in which the jitter can spread the timers from the start over rounds of this length.
     pub fn first_rounds(&self, round: Ticks) -> usize {
         let of_start = |start: &Settings| {
