@@ -246,3 +246,17 @@ async fn a_typed_value_is_watched_under_exactly_its_key() -> Result {
     assert!(matches!(early.try_next(), Some(Ok(None))));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_value_is_not_reported_absent_before_the_first_copy() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [founder] = cluster(&network).await?;
+    founder.map().value("limit").set(&7).await?;
+    let joiner = Cluster::builder().network(&network).seed(founder.address()).start().await?;
+    let mut present = joiner.map().value::<u32>("limit").watch();
+    let mut absent = joiner.map().value::<u32>("other").watch();
+    assert!(present.try_next().is_none() && absent.try_next().is_none());
+    assert!(matches!(present.next().await, Some(Ok(Some(7)))));
+    assert!(matches!(absent.next().await, Some(Ok(None))));
+    Ok(())
+}

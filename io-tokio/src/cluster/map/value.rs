@@ -1,7 +1,6 @@
 //! One typed value of the map.
 
 use std::fmt;
-use std::mem;
 use std::sync::Arc;
 use std::task::{Poll, Waker, ready};
 
@@ -61,25 +60,48 @@ impl<T: DeserializeOwned> Value<T> {
 
     /// Yields the result of [`get`](Self::get) at once, and again after each change of exactly this key. A slow
     /// reader skips to the latest value, and blocks no write.
+    ///
+    /// A node that is still waiting for its first copy of the map cannot know that the key is absent. Its watch yields
+    /// no `None` before that copy has arrived.
     pub fn watch(&self) -> ValueWatch<T> {
         let shared = Arc::clone(&self.map.map.cluster.shared);
-        let changes = Watch::of_key(&shared, &self.key, TypedItem::from);
+        let changes = Watch::of_key(&shared, &self.key, TypedItem::from).with_freshness();
         ValueWatch { shared, changes, has_yielded: false }
     }
 }
 
 impl<T> ValueWatch<T> {
     fn pop(&mut self, waker: &Waker) -> Poll<Option<Result<Option<T>, DecodeError>>> {
-        while let Some(change) = ready!(self.changes.pop(waker)) {
-            let is_first = !mem::replace(&mut self.has_yielded, true);
-            match change {
-                Change::Put(item) => return Poll::Ready(Some(item.value.map(Some))),
-                Change::Delete(_) => return Poll::Ready(Some(Ok(None))),
-                Change::EndOfSnapshot if is_first => return Poll::Ready(Some(Ok(None))),
-                _ => {}
+        match self.next_change(waker) {
+            Poll::Pending if !self.has_yielded && self.knows_map() => {
+                self.has_yielded = true;
+                // The copy may have arrived just now, with the key.
+                let Poll::Ready(value) = self.next_change(waker) else {
+                    return Poll::Ready(Some(Ok(None)));
+                };
+                Poll::Ready(value)
             }
+            change => change,
+        }
+    }
+
+    fn next_change(&mut self, waker: &Waker) -> Poll<Option<Result<Option<T>, DecodeError>>> {
+        while let Some(change) = ready!(self.changes.pop(waker)) {
+            let value = match change {
+                Change::Put(item) => item.value.map(Some),
+                Change::Delete(_) => Ok(None),
+                _ => continue,
+            };
+            self.has_yielded = true;
+            return Poll::Ready(Some(value));
         }
         Poll::Ready(None)
+    }
+
+    /// A lone founder on the loopback is ready without a copy, since its map is the cluster's.
+    fn knows_map(&self) -> bool {
+        let endpoint = &self.shared.lock().endpoint;
+        endpoint.map_status().has_copy || endpoint.readiness().is_ok()
     }
 }
 

@@ -23,6 +23,9 @@ pub struct MemberWatch {
 
 /// The live members, and how they differ from the watch's previous update. Each list is ordered by
 /// [identity](Member::id), so a restart is a removal and an addition.
+///
+/// A [`Member`] is a snapshot, which equals no snapshot with another state or other tags. So key your own collections
+/// by the identity.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct MemberUpdate {
