@@ -14,7 +14,7 @@ pub const MAX_CALLS: usize = 15;
 /// A call that was made.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Call<N> {
-    /// The index of the call's request, which is also its [`CallId`].
+    /// The index of the call's request, which is also its `CallId`.
     pub index: u8,
     /// A bit for each call that had been answered when this call began.
     pub after: u32,
