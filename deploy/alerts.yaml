@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. Add this file to `rule_files`; docs/metrics.md explains the metrics.
+# Alerting rules for Prometheus. Add this file to `rule_files`; docs/reference/metrics.md explains the metrics.
 # An agent that is down exports nothing, so also alert on the metric `up` of your scrape job.
 groups:
   - name: rumormill-members

@@ -2,7 +2,7 @@
 //! its `ActorModel`, and with our own model of the cluster. Stateright first finds a seeded mistake
 //! for each property, and then passes the correct protocol.
 //!
-//! Run it with `cargo run --example stateright`. The guide is `docs/stateright.md`.
+//! Run it with `cargo run --example stateright`. The guide is `docs/check/stateright.md`.
 
 use rumormill::models::ModelPeer;
 use rumormill::models::explore::{Property, PropertyKind};

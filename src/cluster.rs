@@ -55,7 +55,7 @@ pub use rumormill_tokio::cluster::{
 
 /// A simulated network of [`Endpoint`]s, for tests without sockets, threads or a clock.
 ///
-/// Start with [`Network`](network::Network). The manual's page `docs/embedding.md` has an example.
+/// Start with [`Network`](network::Network). The manual's page `docs/embed/endpoint.md` has an example.
 pub mod network {
     pub use rumormill_core::cluster::network::{
         Bottleneck, Conditions, Datagram, Impairment, Network, Traffic,

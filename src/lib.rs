@@ -108,7 +108,7 @@
 //! # Write a protocol, and host it
 //!
 //! A [`Protocol`] handles messages, timers and requests, and acts only through its [`Context`]. This one floods the
-//! highest version number. The tutorial in `docs/writing.md` checks, simulates and runs a similar one.
+//! highest version number. The tutorial in `docs/check/README.md` checks, simulates and runs a similar one.
 //!
 //! ```
 //! use rumormill::{Context, Never, Peer, Protocol, wire_by_serde};

@@ -123,7 +123,9 @@ fn relative_links_and_anchors_resolve() {
 #[test]
 fn missing_files_and_headings_are_detected() {
     let readme = root().join("README.md");
-    assert!(resolves(&readme, "#limits") && resolves(&readme, "docs/cli.md#rumormill-run"));
+    assert!(
+        resolves(&readme, "#limits") && resolves(&readme, "docs/reference/cli.md#rumormill-run")
+    );
     for link in ["#nowhere", "nowhere.md", "SECURITY.md#nowhere", "Cargo.toml#package"] {
         assert!(!resolves(&readme, link), "{link}");
     }
@@ -184,7 +186,7 @@ fn shell_commands_have_no_comments() {
 
 #[test]
 fn every_page_of_the_manual_is_in_its_index() {
-    for folder in ["docs", "docs/appendix"].map(|folder| root().join(folder)) {
+    for folder in [root().join("docs")] {
         let index = folder.join("README.md");
         let links = Page::read(&index).links;
         let is_beside_index = |path: &PathBuf| path.parent() == Some(&folder) && *path != index;
@@ -230,7 +232,7 @@ fn every_benchmark_is_in_its_index_and_only_the_experiments_lack_criterion() {
 #[test]
 fn every_pool_names_tests_that_exist() {
     let mut missing = BTreeSet::new();
-    let lines = include_str!("../docs/appendix/pools.md").lines();
+    let lines = include_str!("../docs/service/old-pools.md").lines();
     for row in lines.filter(|line| line.starts_with("| ") && !line.ends_with("| test |")) {
         let tests = row.rsplit('|').nth(1).expect("a last column");
         assert!(tests.contains('`'), "this row names no test: {row}");

@@ -10,23 +10,23 @@ const UPDATE: &str = "UPDATE_DOCS=1 cargo test --bin rumormill reference";
 const SETTINGS_INTRODUCTION: &str = "\
 # Settings
 
-These are the settings of the [agent](operating.md#configuration). Each has a key in the TOML file, a flag of `rumormill run`, and an
+These are the settings of the [agent](../agent/README.md#configuration). Each has a key in the TOML file, a flag of `rumormill run`, and an
 environment variable. A flag overrides the variable, and the variable overrides the file. `run --check-config --print` shows the result.
 
 A setting that may be repeated is an array in the file, and a comma-separated list in its variable. A switch is `true` or `false`.
 A `TIME` has a unit, as in `500ms`, `10s` or `2m`. A `SIZE` is in bytes, unless it has a unit, as in `64MiB`.
 
-[Handlers](handlers.md) can be set only in the file. A few fields of `Config`, such as [`memory_limit`](platforms.md#limiting-memory),
-exist only in the library. The library's [`Settings`](library.md#configuration) reads the keys of the sections from Cluster to Partial view.";
+[Handlers](../agent/handlers.md) can be set only in the file. A few fields of `Config`, such as [`memory_limit`](../embed/platforms.md#limiting-memory),
+exist only in the library. The library's [`Settings`](../service/README.md#configuration) reads the keys of the sections from Cluster to Partial view.";
 
 #[test]
 fn the_command_reference_is_current() {
     let page = format!(
         "# Command reference\n\n\
-         This is the text of `--help`. The appendix describes the [output formats](appendix/formats.md).\n\n{}",
+         This is the text of `--help`. [Formats](formats.md) describes the output.\n\n{}",
         section(&mut command())
     );
-    assert_current("docs/cli.md", &page);
+    assert_current("docs/reference/cli.md", &page);
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn the_page_of_settings_is_current() {
         let columns = ["key", "flag and variable", "default", "meaning and limits"];
         blocks.extend(table(columns, group.iter().copied().map(setting_row)));
     }
-    assert_current("docs/settings.md", &(blocks.join("\n\n") + "\n"));
+    assert_current("docs/reference/settings.md", &(blocks.join("\n\n") + "\n"));
 }
 
 fn command() -> Command {

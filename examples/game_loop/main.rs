@@ -1,5 +1,5 @@
 //! A member in a 60 Hz loop without tokio, with encryption, a stored map, shards and an orderly
-//! leave. `docs/embedding.md` explains it.
+//! leave. `docs/embed/endpoint.md` explains it.
 //!
 //! Each line of the input names a player, who scores a point. The node leaves at the end of the input.
 

@@ -78,7 +78,7 @@ const DEFAULT_DUPLICATES: u8 = 1;
 /// | `stress`, with that feature | checks real nodes on a simulated network | `SocketPeer` |
 ///
 /// To use them all, create the check in a function that is generic over the peer type. Each method honours a
-/// setting, refuses it, or names it as ignored in its result; `docs/appendix/checker.md` has the table.
+/// setting, refuses it, or names it as ignored in its result; `docs/reference/checker.md` has the table.
 ///
 /// ```
 /// # mod rumormill { pub use rumormill_contract::*; pub use rumormill_models as models; }

@@ -61,7 +61,7 @@ class Alerts(unittest.TestCase):
         self.assertEqual(metrics_of_rules() - exported, set())
 
     def test_each_alert_of_the_manual_has_a_rule(self) -> None:
-        manual = (ROOT / "docs/metrics.md").read_text()
+        manual = (ROOT / "docs/reference/metrics.md").read_text()
         table = manual.split("## Metrics to alert on")[1].split("\n## ")[0]
         listed = set(re.findall(r"^\| `(\w+)", table, re.MULTILINE))
         self.assertEqual(len(listed), RULES.read_text().count("- alert:"))

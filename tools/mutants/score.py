@@ -4,7 +4,7 @@
     tools/mutants/score.py --sample 150 --seed 1
 
 cargo-mutants lists the mutants. They are built once, as schemata, in a copy of the sources. Prints
-the survivors, and exits with 1 if less than 95 % are caught. See docs/appendix/mutants.md.
+the survivors, and exits with 1 if less than 95 % are caught. See tools/mutants/README.md.
 """
 
 import argparse

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from hosts import COMMAND, PATIENCE, Host, memory, network, until
 
-MANUAL = Path(__file__).parents[2] / "docs/transports.md"
+MANUAL = Path(__file__).parents[2] / "docs/agent/transports.md"
 
 
 def drop(host: Host, table: str, match: str) -> None:

@@ -1,4 +1,4 @@
-"""Plays the seed of a node, with the package `noiseprotocol` and docs/appendix/formats.md.
+"""Plays the seed of a node, with the package `noiseprotocol` and docs/reference/formats.md.
 
 It responds to the node's key exchange, then renews the session as the initiator.
 """

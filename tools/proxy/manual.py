@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-PAGE = Path(__file__).parents[2] / "docs/deploying.md"
+PAGE = Path(__file__).parents[2] / "docs/agent/deploying.md"
 
 
 def recipe(words: str) -> str:

@@ -26,7 +26,7 @@ fn the_runs_in_the_book_are_those_that_it_finds_and_replay() {
     assert_eq!(finished.code, Some(0), "{finished:?}");
     tells_figures_to_programs(&finished);
 
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/appendix/as-printed");
+    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/evidence/as-printed");
     let (written, kept) = (files(&written), files(&book));
     assert!(written.keys().eq(kept.keys()), "{:?}\n{:?}", written.keys(), kept.keys());
     for (name, content) in &kept {
@@ -44,7 +44,7 @@ fn the_runs_in_the_book_are_those_that_it_finds_and_replay() {
 
 #[test]
 fn the_page_shows_every_run_that_lies_beside_it() {
-    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/appendix");
+    let book = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/evidence");
     let page = fs::read_to_string(book.join("as-printed.md")).expect("the page");
     for name in files(&book.join("as-printed")).keys() {
         assert!(page.contains(&format!("(as-printed/{name})")), "{name} is not on the page");

@@ -41,13 +41,13 @@ fn assert_quotes_are_current(page: &str) {
 #[test]
 fn quoted_verdicts_and_probabilities_are_current() {
     assert_quotes_are_current(include_str!("../../../README.md"));
-    assert_quotes_are_current(include_str!("../../../docs/worlds.md"));
-    assert_quotes_are_current(include_str!("../../../docs/appendix/as-printed.md"));
+    assert_quotes_are_current(include_str!("../../../docs/check/worlds.md"));
+    assert_quotes_are_current(include_str!("../../../docs/evidence/as-printed.md"));
 }
 
 #[test]
 fn quoted_statistics_are_current() {
-    assert_quotes_are_current(include_str!("../../../docs/simulating.md"));
+    assert_quotes_are_current(include_str!("../../../docs/check/simulating.md"));
 }
 
 #[test]
@@ -59,7 +59,8 @@ fn changed_and_reordered_lines_are_stale() {
 
 #[test]
 fn the_commands_that_lead_from_the_paper_to_the_code_succeed() {
-    let rows = include_str!("../../../docs/paper.md").lines().filter(|line| line.starts_with('|'));
+    let rows =
+        include_str!("../../../docs/check/paper.md").lines().filter(|line| line.starts_with('|'));
     let commands: Vec<_> = rows.flat_map(|row| row.split('`')).filter_map(arguments).collect();
     assert!(!commands.is_empty());
     for arguments in commands {

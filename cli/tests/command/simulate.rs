@@ -354,9 +354,9 @@ fn names_in_a_merged_file_are_checked_before_files_are_named_after_them() {
 /// Runs the command lines of the scripts with fewer runs.
 #[test]
 fn the_scripts_run_every_shard_of_their_sweep() {
-    let kubernetes = include_str!("../../../docs/scale/kubernetes.yaml");
-    let slurm = include_str!("../../../docs/scale/slurm.sh");
-    let merge = include_str!("../../../docs/scale/README.md");
+    let kubernetes = include_str!("../../../docs/evidence/scale/kubernetes.yaml");
+    let slurm = include_str!("../../../docs/evidence/scale/slurm.sh");
+    let merge = include_str!("../../../docs/evidence/scale/README.md");
     let experiment = "push-pull";
     assert!(merge.contains(&format!("--merge results/{experiment}.*-of-16.json")));
     for script in [kubernetes, slurm] {

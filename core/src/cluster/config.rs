@@ -165,7 +165,7 @@ pub struct Config {
     /// With a limit of up to 256,000, the node accepts broadcasts of 4,000 bytes, other messages of
     /// 8,000 bytes, and a map of 8,000 bytes. These sizes grow in proportion to a higher limit. The
     /// node misses data that does not fit, [reports](super::Warning::DoesNotFit) the loss, and
-    /// never acknowledges that data. `docs/platforms.md` lists the other limits, and the memory
+    /// never acknowledges that data. `docs/embed/platforms.md` lists the other limits, and the memory
     /// that is not counted.
     pub memory_limit: Option<usize>,
     /// How many bytes a subscriber of this node's [topics](super::topics) may fall behind the other

@@ -63,7 +63,7 @@ use crate::transport::path::PathStats;
 ///
 /// These three `poll` methods are all that an event loop needs. Some [outputs](Output) demand an
 /// answer. Begin with [`builder`](Self::builder), and end with
-/// [`leave`](Self::leave). The page `docs/embedding.md` of the manual is the guide.
+/// [`leave`](Self::leave). The page `docs/embed/endpoint.md` of the manual is the guide.
 ///
 /// The other methods are grouped by service. A hosted protocol's notices have the application's types, so
 /// [`poll_notice`](Self::poll_notice) fetches them once `poll` has announced them.

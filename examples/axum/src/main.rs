@@ -1,5 +1,5 @@
 //! A key-value service for Unix that keeps its data while a scheduler replaces its processes.
-//! docs/library.md has the commands.
+//! docs/service/README.md has the commands.
 
 use std::env;
 

@@ -2,7 +2,7 @@
 //!
 //! [`Cluster::watch_members`](super::Cluster::watch_members) follows the member list.
 //! [`Cluster::member_state`](super::Cluster::member_state) adds a value that each member publishes about itself. The
-//! manual's page `docs/members.md` is the guide.
+//! manual's page `docs/service/members.md` is the guide.
 //!
 //! ```
 //! # use rumormill_tokio as rumormill;

@@ -25,7 +25,7 @@ use crate::system::random;
 /// If the request queue is full, callers wait. If the notice queue is full, further notices
 /// are dropped and counted.
 ///
-/// A node that other hosts can reach needs [`Bound::with_keys`], or [`Config::insecure`]. `docs/appendix/drivers.md` has
+/// A node that other hosts can reach needs [`Bound::with_keys`], or [`Config::insecure`]. `docs/embed/README.md` has
 /// an example with keys.
 ///
 /// Await it within a tokio runtime that has its I/O and time drivers enabled.

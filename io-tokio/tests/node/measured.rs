@@ -1,5 +1,5 @@
 //! Measures the cost of a confirmation on sockets, and compares it with the plan. The tables are in
-//! `docs/appendix/experiments.md`.
+//! `docs/evidence/experiments.md`.
 //!
 //! The nodes run only the `Delivery` stack, with the settings that the plan chooses. A `Cluster`
 //! would choose its own settings, and add the traffic of its other protocols.

@@ -332,7 +332,7 @@ fn metrics_follow_the_rules_of_prometheus_and_stand_in_the_manual() {
     let about = samples("rumormill_info").keys().next().expect("a sample");
     assert!(about.contains(r#"cluster="a \"quoted\\ name""#), "{about}");
 
-    let manual = include_str!("../../../../docs/metrics.md");
+    let manual = include_str!("../../../../docs/reference/metrics.md");
     let rows = manual.lines().filter_map(|line| line.strip_prefix("| `rumormill_"));
     let names = rows.filter_map(|row| row.split(['`', '{']).next());
     let documented: BTreeSet<_> = names.map(|name| format!("rumormill_{name}")).collect();

@@ -48,7 +48,7 @@ fn flags(holder: &str) -> String {
 #[test]
 #[ignore = "needs OpenSSL 3; `.ci/run recipes` runs it"]
 fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
-    let blocks = include_str!("../../../../docs/tls.md")
+    let blocks = include_str!("../../../../docs/agent/tls.md")
         .split("```")
         .filter_map(|it| it.strip_prefix("sh\n"));
     let [ca, issue, run, revoke, _kubernetes] = blocks.collect::<Vec<_>>()[..] else {

@@ -1,4 +1,4 @@
-//! What a node does when one of its pools is full; see docs/appendix/pools.md.
+//! What a node does when one of its pools is full; see docs/service/old-pools.md.
 
 use std::time::Duration;
 

@@ -33,7 +33,7 @@ const SECRET_FILES: [&str; 3] = ["key_file", "tls_cert", "tls_key"];
 /// [`ClusterBuilder::settings`](super::ClusterBuilder::settings).
 ///
 /// The keys are those of the agent's `node.toml`, without the keys for HTTP, logs, diagnostics, search and handlers.
-/// The manual's page `docs/settings.md` has their defaults and limits. Every key is optional. A time is a text such as
+/// The manual's page `docs/reference/settings.md` has their defaults and limits. Every key is optional. A time is a text such as
 /// `"500ms"`, and a size is a number of bytes or a text such as `"64MiB"`.
 ///
 /// An unknown key is an error. Do not use `#[serde(flatten)]` on this type, since serde then hides unknown keys from it.

@@ -1,5 +1,5 @@
 //! Checks protocols with stateright, an independent model checker. The guide is
-//! `docs/stateright.md`.
+//! `docs/check/stateright.md`.
 //!
 //! | to check | use |
 //! |---|---|

@@ -126,7 +126,7 @@ fn mean(group: &Sequential<Machine<u32>>) -> f64 {
 mod tests {
     use super::*;
 
-    /// Figure A17 of docs/appendix/validation.md.
+    /// Figure A17 of docs/evidence/validation.md.
     ///
     /// Reproduces the published convergence factors on a smaller cluster. With `n` nodes, the
     /// factor of one cycle has a standard deviation of about `1 / sqrt(n)`. The test averages eight

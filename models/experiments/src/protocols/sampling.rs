@@ -198,7 +198,7 @@ mod tests {
         }
     }
 
-    /// Reproduces figure A18 of docs/appendix/validation.md on a smaller cluster.
+    /// Reproduces figure A18 of docs/evidence/validation.md on a smaller cluster.
     /// The mean of 300 estimates has a deviation below 0.02.
     #[test]
     fn the_estimate_is_unbiased_and_the_simple_one_is_not() {

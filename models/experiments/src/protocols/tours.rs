@@ -90,7 +90,7 @@ impl Experiment for Tours {
 mod tests {
     use super::*;
 
-    /// Reproduces figure A19 of docs/appendix/validation.md on a smaller cluster.
+    /// Reproduces figure A19 of docs/evidence/validation.md on a smaller cluster.
     /// The mean of 1000 tours has a deviation of 0.035. The seeds are fixed.
     #[test]
     fn a_tour_is_unbiased_and_its_length_and_error_grow_with_the_cluster() {

@@ -78,7 +78,7 @@ fn the_manual_prints_the_table() {
     for Row { setting, handling, .. } in TABLE {
         table += &format!("| `{setting}` | {} |\n", handling.map(cell).join(" | "));
     }
-    assert!(read("../docs/appendix/checker.md").contains(&table), "the manual needs:\n{table}");
+    assert!(read("../docs/reference/checker.md").contains(&table), "the manual needs:\n{table}");
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 //! Programming Gossip-based Systems", one file per algorithm. Some of their properties are expected
 //! to fail.
 //!
-//! The saved traces in `docs/appendix/as-printed` repeat the descriptions of these suites and of
+//! The saved traces in `docs/evidence/as-printed` repeat the descriptions of these suites and of
 //! their properties.
 
 mod broadcast;

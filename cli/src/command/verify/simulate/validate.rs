@@ -80,14 +80,14 @@ impl Report {
         )
     }
 
-    /// The Markdown page for the manual's appendix.
+    /// The Markdown page for the manual's evidence.
     fn page(&self) -> String {
         let quick = if self.quick { " --quick" } else { "" };
         let mut page = format!(
             "# Known figures and ours\n\n\
              Figures that are published, or that independent programs have computed, beside those of many \
              random runs of the\nmachines. This command writes the page:\n\n\
-             ```sh\ncargo run --release -- simulate --validate{quick} --seed {} --out docs/appendix\n```\n\n\
+             ```sh\ncargo run --release -- simulate --validate{quick} --seed {} --out docs/evidence\n```\n\n\
              *no.* is the label by which other pages cite the figure. The column *of* names the \
              source:\n\n\
              - *exact*: computed from the definitions;\n\

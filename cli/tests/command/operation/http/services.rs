@@ -84,7 +84,7 @@ fn the_curl_lines_of_the_manual_work() {
     fs::write(pair.nodes.sockets.with_file_name("token"), TOKEN).expect("a file of the test");
     fs::write(pair.nodes.sockets.with_file_name("flags.txt"), "a=1\nb=2\n")
         .expect("a file of the test");
-    let manual = include_str!("../../../../../docs/http.md");
+    let manual = include_str!("../../../../../docs/agent/http.md");
     let lines = Vec::from_iter(manual.lines().filter(|line| line.starts_with("curl ")));
     let mut started = Vec::new();
     let mut curl = |path: &str| {

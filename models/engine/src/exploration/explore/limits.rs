@@ -92,7 +92,7 @@ pub enum ExploreError {
     /// A limit was hit, so there is no verdict on any property.
     #[error(
         "incomplete: {states} states were found, {frontier} of them not expanded yet, when the limit of \
-         {limit} was hit; make the world smaller (docs/worlds.md lists the ways and what each saves) or \
+         {limit} was hit; make the world smaller (docs/check/worlds.md lists the ways and what each saves) or \
          raise `Limits`"
     )]
     #[non_exhaustive]
