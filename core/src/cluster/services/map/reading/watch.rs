@@ -5,9 +5,12 @@
 //! reader therefore skips intermediate values. A watch tracks at most the keys that exist now, plus
 //! the deleted keys that it has yielded earlier.
 
+mod index;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
+use self::index::Index;
 use super::{Item, Reader};
 use crate::cluster::Stale;
 
@@ -50,6 +53,7 @@ impl<T> Change<T> {
 #[derive(Default)]
 pub(crate) struct Watches {
     all: BTreeMap<WatchId, Watch>,
+    index: Index,
     next: u64,
     /// Watches that may have new changes since they were last reported as readable.
     pub(crate) readable: BTreeSet<WatchId>,
@@ -64,13 +68,6 @@ pub(crate) enum Keys {
 }
 
 impl Keys {
-    fn contains(&self, key: &str) -> bool {
-        match self {
-            Self::Prefix(prefix) => key.starts_with(prefix),
-            Self::Exactly(only) => key == only,
-        }
-    }
-
     /// The first of these keys that exists, and is greater than `after`.
     fn first(&self, reader: Reader<'_>, after: &str) -> Option<Item> {
         match self {
@@ -116,9 +113,8 @@ impl Watch {
 impl Watches {
     pub(crate) fn on_change(&mut self, key: &str, was_visible: bool, is_visible: bool) {
         let has_passed = |watch: &Watch| watch.cursor.as_deref().is_none_or(|cursor| key <= cursor);
-        for (id, watch) in
-            self.all.iter_mut().filter(|(_, it)| it.keys.contains(key) && has_passed(it))
-        {
+        for id in self.index.matching(key) {
+            let Some(watch) = self.all.get_mut(&id).filter(|it| has_passed(it)) else { continue };
             match watch.changed.get(key) {
                 // The key came and went before the watch saw it, so there is nothing to report.
                 Some(&(turn, false)) if !is_visible => {
@@ -129,7 +125,7 @@ impl Watches {
                     let turn = watch.turns.last_key_value().map_or(0, |(turn, _)| turn + 1);
                     watch.changed.insert(key.into(), (turn, was_visible));
                     watch.turns.insert(turn, key.into());
-                    self.readable.insert(*id);
+                    self.readable.insert(id);
                 }
                 _ => {}
             }
@@ -139,12 +135,11 @@ impl Watches {
     pub(crate) fn add(&mut self, keys: Keys) -> WatchId {
         let (changed, turns) = Default::default();
         self.next += 1;
-        self.readable.insert(WatchId(self.next));
-        self.all.insert(
-            WatchId(self.next),
-            Watch { keys, cursor: Some("".into()), changed, turns, marks: None },
-        );
-        WatchId(self.next)
+        let id = WatchId(self.next);
+        self.readable.insert(id);
+        self.index.insert(&keys, id);
+        self.all.insert(id, Watch { keys, cursor: Some("".into()), changed, turns, marks: None });
+        id
     }
 
     pub(crate) fn report_freshness(&mut self, id: WatchId, freshness: Result<(), Stale>) {
@@ -177,7 +172,9 @@ impl Watches {
     }
 
     pub(crate) fn remove(&mut self, id: WatchId) {
-        self.all.remove(&id);
+        if let Some(watch) = self.all.remove(&id) {
+            self.index.remove(&watch.keys, id);
+        }
         self.readable.remove(&id);
     }
 
