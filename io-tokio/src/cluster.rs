@@ -14,6 +14,7 @@ mod handlers;
 pub mod hosting;
 mod join_error;
 mod keys;
+mod lines;
 pub mod map;
 pub mod members;
 mod moving;

@@ -152,7 +152,7 @@ impl PendingStats {
     ) -> Result<impl Future<Output = Result<Stats, ServiceError>>, ServiceError> {
         let Self { cluster: Cluster { shared, .. }, name, of, by, timeout } = self;
         let starting =
-            shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
+            shared.retry_within(None, *timeout, ServiceError::is_transient, |state, now, left| {
                 let id = state.endpoint.collect_stats(now, name, of, by.as_deref(), left)?;
                 Ok(state.waiters.collections.add(id))
             });

@@ -108,7 +108,7 @@ impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
     pub async fn request(&self, request: X::Request) -> Result<(), ProtocolError> {
         let shared = &self.cluster.shared;
         let name = &self.name;
-        let retrying = shared.retry(ProtocolError::is_transient, |state, now| {
+        let retrying = shared.retry(None, ProtocolError::is_transient, |state, now| {
             state.endpoint.protocol_request::<X>(now, name, &request)?;
             if X::IS_DURABLE { state.endpoint.durable_steps(name).map(Some) } else { Ok(None) }
         });

@@ -49,7 +49,7 @@ impl Cluster {
     /// # Errors
     /// If the node is a client, runs in an overlay, or stops.
     pub async fn reachability(&self) -> Result<Reachability, ServiceError> {
-        let starting = self.shared.retry(ServiceError::is_transient, |state, now| {
+        let starting = self.shared.retry(None, ServiceError::is_transient, |state, now| {
             state.endpoint.test_reachability(now)?;
             let (sender, receiver) = oneshot::channel();
             state.waiters.reachability.waiting.push(sender);

@@ -4,7 +4,6 @@
 //! A *requirement* says which members must acknowledge a message. The node tracks a limited number of such
 //! confirmations at a time, and each takes one *slot*.
 
-use std::mem;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use rumormill_core::cluster::endpoint::queueing::has_confirmation_slot;
 use rumormill_core::cluster::{Recipients, Requirement, SendError};
 
 use super::Cluster;
+use super::lines::Line;
 use super::requirement::requirement_setters;
 use super::shared::{State, countdown};
 use super::waiters::BoxFuture;
@@ -132,8 +132,9 @@ impl Cluster {
         requirement: &Requirement,
         mut attempt: impl FnMut(&mut State, Duration) -> Result<T, SendError>,
     ) -> Result<T, SendError> {
-        let queue = self.shared.lock().waiters.senders(requirement);
-        let _turn = queue.lock().await;
+        let line = Line::of(Line::Sends, requirement);
+        let entering = self.shared.lock().waiters.lines.enter(line);
+        let _place = entering.await;
         let has_slot = |state: &State| has_confirmation_slot(&state.endpoint, requirement);
         loop {
             self.shared.wait(|state, _| has_slot(state).then_some(())).await;
@@ -198,9 +199,8 @@ impl ConfirmedSend {
     /// the timeout, and then returned. Other errors are returned at once.
     pub async fn start(self) -> Result<Sent, SendError> {
         let Self { cluster, payload, mut requirement } = self;
-        // Messages that differ only in their timeouts share a queue.
-        let limit = mem::take(&mut requirement.timeout);
-        let untimed = requirement.clone();
+        let limit = requirement.timeout;
+        let requested = requirement.clone();
         let time_left = countdown(limit);
         let mut attempt = |state: &mut State, now| {
             requirement.timeout = time_left();
@@ -218,7 +218,7 @@ impl ConfirmedSend {
             loop {
                 let progress = cluster.shared.progress.notified();
                 last_error = SendError::Blocked;
-                match cluster.with_slot(&untimed, &mut attempt).await {
+                match cluster.with_slot(&requested, &mut attempt).await {
                     Err(error) if error.is_transient() => last_error = error,
                     result => return result,
                 }

@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use super::advice::{Advised, RecentAdvice};
 use super::cork::Cork;
 use super::handlers::{Answers, Handlers, Worker};
+use super::lines::Line;
 use super::subscribers::Subscribers;
 use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
@@ -235,15 +236,31 @@ impl Shared {
         }
     }
 
+    /// As [`wait`](Self::wait), but repeats `attempt` only at the front of the line, if there is one.
+    async fn wait_in<T>(
+        &self,
+        line: Option<Line>,
+        mut attempt: impl FnMut(&mut State, Duration) -> Option<T>,
+    ) -> T {
+        let Some(line) = line else { return self.wait(attempt).await };
+        if let Some(result) = attempt(&mut self.lock(), self.start.elapsed()) {
+            return result;
+        }
+        let entering = self.lock().waiters.lines.enter(line);
+        let _place = entering.await;
+        self.wait(attempt).await
+    }
+
     /// Runs `attempt`, and repeats it after each turn of the task as long as it fails with a
     /// transient error. Also wakes the task, which sends whatever the attempt has queued.
     pub(super) async fn retry<T, E: Clone + PartialEq>(
         &self,
+        line: Option<Line>,
         is_transient: fn(&E) -> bool,
         mut attempt: impl FnMut(&mut State, Duration) -> Result<T, E>,
     ) -> Result<T, E> {
         let mut last_error = None;
-        let retrying = self.wait(|state, now| {
+        let retrying = self.wait_in(line, |state, now| {
             let result = attempt(state, now);
             let error = result.as_ref().err().filter(|error| is_transient(error));
             // Even a failed attempt can give the task work, such as a request to send. But do not
@@ -262,13 +279,14 @@ impl Shared {
     /// argument of `attempt` is the time left.
     pub(super) async fn retry_within<T, E: Clone + PartialEq>(
         &self,
+        line: Option<Line>,
         limit: Duration,
         is_transient: fn(&E) -> bool,
         mut attempt: impl FnMut(&mut State, Duration, Duration) -> Result<T, E>,
     ) -> Result<T, E> {
         let time_left = countdown(limit);
         let mut last_error = None;
-        let retrying = self.retry(is_transient, |state, now| {
+        let retrying = self.retry(line, is_transient, |state, now| {
             attempt(state, now, time_left()).inspect_err(|error| last_error = Some(error.clone()))
         });
         let result = self.runtime.timeout(limit, retrying).await;
@@ -280,11 +298,13 @@ impl Shared {
     /// Retries until a confirmation has begun. The wait counts towards the timeout of the requirement.
     pub(super) async fn confirm<T, E: Advised + Clone + PartialEq>(
         &self,
+        line: Option<Line>,
         mut requirement: Requirement,
         is_transient: fn(&E) -> bool,
         mut attempt: impl FnMut(&mut State, Duration, &Requirement) -> Result<T, E>,
     ) -> Result<T, E> {
-        let retrying = self.retry_within(requirement.timeout, is_transient, |state, now, left| {
+        let limit = requirement.timeout;
+        let retrying = self.retry_within(line, limit, is_transient, |state, now, left| {
             requirement.timeout = left;
             self.read_clock(state, now);
             attempt(state, now, &requirement)

@@ -21,9 +21,10 @@ use rumormill_core::cluster::gauges::{CollectionId, Stats};
 use rumormill_core::cluster::map::{WatchId, WriteError, WriteId};
 use rumormill_core::cluster::queries::{CallError, QueryId};
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
-use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, Requirement, SearchId};
+use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
+use super::lines::Lines;
 use super::members;
 use super::reachability::Tests;
 use crate::latch::Latch;
@@ -46,9 +47,7 @@ pub(super) fn unreported() -> Outcome<SocketPeer> {
 pub(super) struct Waiters {
     /// The confirmed messages by their sequence numbers.
     messages: BTreeMap<u64, Reporter>,
-    /// One fair lock per delivery requirement, used as a FIFO queue. Senders queue here while the
-    /// node has too many confirmations in progress.
-    senders: Vec<(Requirement, Arc<Mutex<()>>)>,
+    pub(super) lines: Lines,
     pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
     pub(super) plain_writes: Calls<WriteId, Result<(), WriteError>>,
     pub(super) watches: Streams<WatchId>,
@@ -96,17 +95,6 @@ impl Waiters {
             self.messages.retain(|_, reporter| !reporter.is_closed());
         }
         self.messages.insert(sequence, reporter);
-    }
-
-    /// The queue of the confirmed messages with this requirement.
-    pub(super) fn senders(&mut self, requirement: &Requirement) -> Arc<Mutex<()>> {
-        if let Some((_, queue)) = self.senders.iter().find(|(it, _)| it == requirement) {
-            return Arc::clone(queue);
-        }
-        let queue = Arc::default();
-        self.senders.retain(|(_, queue)| Arc::strong_count(queue) > 1);
-        self.senders.push((requirement.clone(), Arc::clone(&queue)));
-        queue
     }
 
     pub(super) fn add_publisher(&mut self, topic: &str) -> impl Future<Output = ()> + Send + use<> {

@@ -54,10 +54,12 @@ impl<X: Callable<SocketPeer>> ProtocolCall<X> {
             .timeout(self.timeout, turn.lock())
             .await
             .or(Err(ProtocolError::Blocked))?;
-        let retrying =
-            shared.retry_within(time_left(), ProtocolError::is_transient, |state, now, left| {
-                state.endpoint.protocol_call::<X>(now, name, &self.operation, left)
-            });
+        let retrying = shared.retry_within(
+            None,
+            time_left(),
+            ProtocolError::is_transient,
+            |state, now, left| state.endpoint.protocol_call::<X>(now, name, &self.operation, left),
+        );
         retrying.await
     }
 }

@@ -63,6 +63,7 @@ impl IntoFuture for PendingShardCall {
         Box::pin(async move {
             let Self { placement: Placement { cluster, name }, key, payload, timeout } = &self;
             let calling = cluster.shared.retry_within(
+                None,
                 *timeout,
                 CallError::is_transient,
                 |state, now, left| {

@@ -31,7 +31,7 @@ pub(super) async fn send<T, E: Advised + Clone + PartialEq + From<ServiceError>>
     let begun = Instant::now();
     let mut left = limit;
     loop {
-        let submitting = shared.retry_within(left, is_transient, |state, now, left| {
+        let submitting = shared.retry_within(None, left, is_transient, |state, now, left| {
             Ok(match submit(&mut state.endpoint, now, left)? {
                 Submitted::Sent(id) => Break(on_sent(state, now, id)),
                 Submitted::Queued(ticket) => Continue((ticket, state.waiters.tickets.add(ticket))),

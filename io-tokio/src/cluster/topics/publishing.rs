@@ -91,6 +91,7 @@ impl ConfirmedPublish {
     pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, ServiceError> {
         let Self { publish: Publish { cluster, topic, payload, overflow }, requirement } = self;
         let publishing = cluster.shared.confirm(
+            None,
             requirement.clone(),
             ServiceError::is_transient,
             |state, now, requirement| {
@@ -125,9 +126,10 @@ impl IntoFuture for Publish {
                     Err(None) => break,
                 }
             }
-            let publishing = cluster.shared.retry(ServiceError::is_transient, |state, now| {
-                state.endpoint.publish_with(now, &topic, payload.clone(), overflow)
-            });
+            let publishing =
+                cluster.shared.retry(None, ServiceError::is_transient, |state, now| {
+                    state.endpoint.publish_with(now, &topic, payload.clone(), overflow)
+                });
             // The box keeps the future small for the messages that need no retry.
             Box::pin(publishing).await.inspect_err(|error| cluster.shared.advise(error))
         })
