@@ -87,7 +87,7 @@ fn confirmation() {
         delivery::Request::send(7, payload, RecipientSet::Members, crate::reach::all_within(500))
     };
     let hash = hash_of_a_run(&Delivery::new(streams, crate::reach::settings()), ask);
-    assert_eq!(hash, 0x7566_a6a8_90a7_9f9f, "{hash:#018x}");
+    assert_eq!(hash, 0x23af_0e86_0704_b1f0, "{hash:#018x}");
 }
 
 #[test]

@@ -35,8 +35,9 @@ const CHANGES: &str = "a trace of an earlier release differs where the node has 
     to a seed that has not answered only if the other neighbours are too few. Unlike 0.1.1, it counts how often the \
     walk of a search returns. Unlike 0.1.2, it asks a member that a copied list reports as suspected or failed. \
     Unlike 0.1.6, it relays a probe to a member that it has declared failed. Unlike 0.1.7, a replica of the map \
-    asks a starting node to pull while it is catching up itself, and a node \
-    without a majority forgets nobody while a complete seed is silent";
+    asks a starting node to pull while it is catching up itself, a node \
+    without a majority forgets nobody while a complete seed is silent, and a sender asks for acknowledgements \
+    without waiting for a tick or a gossip interval";
 
 #[derive(Serialize)]
 struct Report {

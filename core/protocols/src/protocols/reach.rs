@@ -14,21 +14,23 @@
 //!  1: function Send(message, members, requirement)
 //!  2:   asked ← a random subset of the members         ▷ Drawn once: no member is ever added
 //!  3:   number ← Broadcast(message, key)               ▷ The key requests acks, if all are asked
-//!  4: every tick, while a message is tracked
-//!  5:   send(ASK, key, number) to the asked members that have not acknowledged,
-//!  6:     repeating it after a period, and then at growing intervals
-//!  7:   when `within` expires: outcome ← missed if too many members are gone, otherwise open
-//!  8: function Ask(q, key, number)                     ▷ Receive an ack request from q
-//!  9:   request[q] ← (key, number); Answer(q)
-//! 10: function Has(q, first, next, key)                ▷ This node has these messages of q
-//! 11:   has[q] ← first..next; if they carried a key then request[q] ← (key, next - 1)
+//!  4: when no request is in flight, and otherwise at the next tick
+//!  5:   send(ASK, key, number) about the latest message, unless it has carried the key
+//!  6: every tick, while a message is tracked
+//!  7:   repeat ASK to the members that have not acknowledged: after a period, then less often
+//!  8:   when `within` expires: outcome ← missed if too many members are gone, otherwise open
+//!  9: function Ask(q, key, number)                     ▷ Receive an ack request from q
+//! 10:   if request[q] still awaits its message then send(HAVE, key, has[q]) to q
+//! 11:   request[q] ← (key, number), unless it awaits a later message; Answer(q)
+//! 12: function Has(q, first, next, key)                ▷ This node has these messages of q
+//! 13:   has[q] ← first..next; if they carried a key then record (key, next - 1) as in line 11
 //!       Answer(q)
-//! 12: function Answer(q)
-//! 13:   if request[q] = (key, number) and number < next then
-//! 14:     send(HAVE, key, first, next) to q; forget the request
-//! 15: function Have(q, key, first, next)               ▷ Receive an ack from q
-//! 16:   for each message in first..next that still awaits an ack from q do
-//! 17:     acks ← acks + 1; outcome ← met if there are enough
+//! 14: function Answer(q)
+//! 15:   if request[q] = (key, number) and number < next then
+//! 16:     send(HAVE, key, first, next) to q; forget the request
+//! 17: function Have(q, key, first, next)               ▷ Receive an ack from q
+//! 18:   for each message in first..next that still awaits an ack from q do
+//! 19:     acks ← acks + 1; outcome ← met if there are enough
 //! ```
 //!
 //! - **This protocol runs above a broadcast layer**, such as
@@ -40,15 +42,20 @@
 //!   sample size. With an error probability (`doubt`) of 0, all members are asked and counted.
 //! - **Acknowledgements are cumulative.** One sequence number per member says which messages it
 //!   has, so an acknowledgement covers earlier messages, is idempotent, and may arrive late. If
-//!   several messages need acknowledgements from all members, one request per member covers them
-//!   all.
-//! - **A request does not carry the message.** A member remembers the request, and acknowledges
-//!   once it has the message. It acknowledges only on request, so the sender sets the pace, and
-//!   staggers its requests if there are many.
-//! - **The first request can travel with the message.** This happens if all members are asked and
-//!   no other message is tracked. Confirmation then costs one acknowledgement per member. In a
-//!   large cluster, members delay their acknowledgements at random to avoid a burst. A period
-//!   later, the sender asks the silent members separately.
+//!   several messages need acknowledgements from the same members, one request per member covers
+//!   them all.
+//! - **A request waits only behind another**, as in Nagle's algorithm. A request is *in flight*
+//!   until its message has an outcome. Later messages share the next request, which leaves at that
+//!   outcome or at the next tick. So a caller that awaits each message needs one round trip, and a
+//!   burst needs few acknowledgements.
+//! - **A request does not carry the message.** A member remembers only the latest request, and
+//!   acknowledges once it has that message. The requests of a busy sender could stay ahead of the
+//!   messages for ever, so line 10 reports what has arrived meanwhile.
+//! - **A request can travel with the message.** This happens if all members are asked and the
+//!   previous message has its outcome. Confirmation then costs one acknowledgement per member.
+//! - **Many acknowledgements are spread over several ticks**, to avoid a burst. If more than
+//!   `at_once` members are asked, the sender staggers its requests, and the members delay their
+//!   answers to a request that has travelled with the message.
 //! - **A random token** (`key`), drawn at start-up, is in each request and must be echoed. A node
 //!   that has seen no request cannot forge an acknowledgement. Members are trusted.
 //! - **A restarted node counts as a new peer.** So a restarted member cannot acknowledge on behalf
@@ -134,6 +141,24 @@ pub struct Origin<P: Peer> {
     pub question: Option<(u64, u64)>,
     /// The number of ticks for which the acknowledgement is delayed.
     pub wait: u32,
+}
+
+impl<P: Peer> Origin<P> {
+    /// The number in the pending request with this token, if that message has yet to arrive.
+    fn awaited(&self, key: u64) -> Option<u64> {
+        let (pending_key, number) = self.question?;
+        (pending_key == key && number >= self.next).then_some(number)
+    }
+
+    /// Records a request. A request can overtake an earlier one, so the higher number stays.
+    fn remember(&mut self, key: u64, number: u64) {
+        let latest = self.awaited(key).map_or(number, |awaited| awaited.max(number));
+        self.question = Some((key, latest));
+    }
+
+    fn acknowledgement(&self, key: u64) -> Message {
+        Message::Have { key, first: self.first, next: self.next }
+    }
 }
 
 /// The timer that sends requests and expires timeouts. Armed only while a message is tracked or an
@@ -265,12 +290,12 @@ impl<P: Peer> Confirmer<P> {
     /// Offers the waiting message to the broadcast layer, which accepts or rejects it before the
     /// next event (line 3).
     ///
-    /// The message carries an acknowledgement request only if no other message is tracked.
-    /// Otherwise a separate request at a later tick covers all tracked messages.
+    /// The message carries an acknowledgement request, unless it has to share a later one.
     fn offer(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(leaving) = &mut self.leaving {
             leaving.is_offered = true;
-            let asks = !self.ticking && leaving.poll.asks_all();
+            let shared = self.polls.last().filter(|last| last.also_asks_for(&leaving.poll));
+            let asks = leaving.poll.asks_all() && shared.is_none_or(Poll::is_idle);
             let pause = self.settings.pause(context.neighborhood().peers().len());
             leaving.message.pause = if asks { pause } else { Ticks(0) };
             let payload = leaving.payload.clone();
@@ -280,15 +305,19 @@ impl<P: Peer> Confirmer<P> {
         }
     }
 
-    /// Starts tracking the offered message under the sequence number that it was given.
+    /// Starts tracking the offered message under the sequence number that it was given, and asks
+    /// about it if no request is in flight (lines 4 and 5).
     fn follow(&mut self, context: &mut Context<'_, P, Self>, number: u64) {
         let Some(leaving) = self.leaving.take_if(|leaving| leaving.is_offered) else { return };
         let Leaving { poll, message, .. } = leaving;
         if !self.polls.last().is_some_and(|last| last.also_asks_for(&poll)) {
             self.polls.push(poll);
         }
-        if let Some(poll) = self.polls.last_mut() {
-            poll.follow(number, message, |notice| context.notify(notice));
+        let Some(poll) = self.polls.last_mut() else { return };
+        let was_idle = poll.is_idle();
+        poll.follow(number, message, |notice| context.notify(notice));
+        if was_idle {
+            ask_first(context, poll, self.key, &self.settings);
         }
     }
 
@@ -304,11 +333,12 @@ impl<P: Peer> Confirmer<P> {
         }
     }
 
-    /// Sends the requests and acknowledgements that are due, and expires timeouts (lines 4 to 7).
+    /// Sends the requests and acknowledgements that are due, and expires timeouts (lines 4 to 8).
     fn on_tick(&mut self, context: &mut Context<'_, P, Self>) {
         self.offer(context);
         let is_crowded = self.followed() > self.settings.messages as usize / 2;
         for poll in &mut self.polls {
+            ask_first(context, poll, self.key, &self.settings);
             if let Some((number, to)) = poll.questions(context, &self.settings) {
                 context.send(Message::Ask { key: self.key, number }, &to);
             }
@@ -347,14 +377,18 @@ impl<P: Peer> Confirmer<P> {
         self.origins.len() - 1
     }
 
-    /// Remembers an acknowledgement request, and answers it if possible (lines 8 and 9).
+    /// Remembers an acknowledgement request, and answers it if possible (lines 9 to 11).
     fn on_ask(&mut self, context: &mut Context<'_, P, Self>, from: P, key: u64, number: u64) {
         let index = self.index_of(context, from);
-        self.origins[index].question = Some((key, number));
+        let origin = &mut self.origins[index];
+        if origin.awaited(key).is_some() && origin.next > 0 {
+            context.send(origin.acknowledgement(key), &[from]);
+        }
+        origin.remember(key, number);
         self.answer(context, index);
     }
 
-    /// Records the messages that the broadcast layer has received from an origin (lines 10 and 11).
+    /// Records the messages that the broadcast layer has received from an origin (lines 12 and 13).
     fn on_has(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -373,26 +407,27 @@ impl<P: Peer> Confirmer<P> {
         }
         origin.next = next;
         if let Some(key) = key {
-            origin.question = Some((key, next - 1));
+            origin.remember(key, next - 1);
             let members = context.neighborhood().peers().len();
             origin.wait = context.random(self.settings.ticks(members));
         }
         self.answer(context, index);
     }
 
-    /// Acknowledges an origin's request once its message has arrived (lines 12 to 14). A delayed
+    /// Acknowledges an origin's request once its message has arrived (lines 14 to 16). A delayed
     /// acknowledgement is sent at a later tick.
     fn answer(&mut self, context: &mut Context<'_, P, Self>, index: usize) {
-        let Origin { peer, first, next, question, wait } = &mut self.origins[index];
-        if *wait > 0 {
+        let origin = &mut self.origins[index];
+        if origin.wait > 0 {
             return self.tick_later(context);
         }
-        if let Some((key, _)) = question.take_if(|(_, number)| *number < *next) {
-            context.send(Message::Have { key, first: *first, next: *next }, &[*peer]);
+        if let Some((key, _)) = origin.question.take_if(|(_, number)| *number < origin.next) {
+            context.send(origin.acknowledgement(key), &[origin.peer]);
         }
     }
 
-    /// Counts an acknowledgement that echoes this node's token (lines 15 to 17).
+    /// Counts an acknowledgement that echoes this node's token (lines 17 to 19). An outcome may
+    /// release the next request (lines 4 and 5).
     fn on_have(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -404,9 +439,25 @@ impl<P: Peer> Confirmer<P> {
             return;
         }
         for poll in &mut self.polls {
-            poll.count(from, first, next, |notice| context.notify(notice));
+            poll.count(from, first..next, &self.settings, |notice| context.notify(notice));
+            if !poll.has_request_in_flight() {
+                ask_first(context, poll, self.key, &self.settings);
+            }
         }
         self.polls.retain(|poll| poll.followed() > 0);
+    }
+}
+
+/// Sends the first request about the poll's new messages, which must then wait in no batch (line 5).
+fn ask_first<P: Peer>(
+    context: &mut Context<'_, P, Confirmer<P>>,
+    poll: &mut Poll<P>,
+    key: u64,
+    settings: &Settings,
+) {
+    if let Some((number, to)) = poll.first_question(settings) {
+        context.notify(Notice::Flush);
+        context.send(Message::Ask { key, number }, &to);
     }
 }
 

@@ -291,6 +291,14 @@ impl<P: Peer> Streams<P> {
             && next - copied < u64::from(self.settings.credit.min(BASIC_CREDIT) / 4)
     }
 
+    /// Sends the current batch before its tick. Without stability, the send window is too small for
+    /// that.
+    fn flush(&mut self, context: &mut Context<'_, P, Self>) {
+        if self.stability.is_some() {
+            self.send_draft(context);
+        }
+    }
+
     /// Sends the current batch as a segment, unless it is empty or the store is full.
     fn send_draft(&mut self, context: &mut Context<'_, P, Self>) {
         if !self.draft.is_empty() && self.free() > 0 {
@@ -325,7 +333,9 @@ impl<P: Peer> Streams<P> {
         }
         let stream = &mut self.streams[slot];
         let Stream { origin, next: number, silence, .. } = *stream;
-        stream.push(segment.clone());
+        stream.push(segment);
+        // Deliver the stored copy. The original may keep a much larger buffer alive.
+        let segment = stream.part(number).expect("it has just been stored").clone();
         if slot != OWN {
             stream.copied = stream.next;
             stream.key = segment.key.or(stream.key);
@@ -613,14 +623,18 @@ impl<P: Peer> Protocol<P> for Streams<P> {
                 PayloadTooLong::check(message, self.settings.max_payload).is_err()
                     || self.has_room(message.len())
             }
-            Request::Size(_) | Request::Accept(_) => true,
+            Request::Size(_) | Request::Accept(_) | Request::Flush => true,
         }
     }
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request) {
         match request {
             Request::Broadcast(message) => self.broadcast(context, &message, None),
-            Request::Ask { message, key } => self.broadcast(context, &message, Some(key)),
+            Request::Ask { message, key } => {
+                self.broadcast(context, &message, Some(key));
+                self.flush(context);
+            }
+            Request::Flush => self.flush(context),
             Request::Size(size) => self.fanout = Fanout::reaching(size, self.settings.margin),
             Request::Accept(accepts) => {
                 if let Some(stability) = &mut self.stability {

@@ -10,7 +10,7 @@
 //!              ▼  │ missed            ▼  │ refused
 //!      streams: Streams ─── has ───▶ reach: Confirmer
 //!              ▲                         │
-//!              └─────── broadcast ───────┘
+//!              └─── broadcast, flush ────┘
 //! ```
 //!
 //! Only messages that are sent through the `reach` layer are confirmed; others are broadcast
@@ -58,6 +58,12 @@ impl<P: Peer> Request<P> {
         Self::Streams(streams::Request::Broadcast(payload))
     }
 
+    /// Sends the messages that wait in a batch.
+    #[must_use]
+    pub fn flush() -> Self {
+        Self::Streams(streams::Request::Flush)
+    }
+
     /// Broadcasts a message, and collects acknowledgements until the delivery requirement `goal` is
     /// met or times out. `ticket` is an identifier of the caller's choice, which each notice about
     /// the message repeats.
@@ -87,6 +93,7 @@ fn route_reach<P: Peer>(notice: reach::Notice<P>) -> Route<Request<P>, Notice<P>
         reach::Notice::Broadcast { payload: message, key: Some(key) } => {
             Route::Layer(Request::Streams(streams::Request::Ask { message, key }))
         }
+        reach::Notice::Flush => Route::Layer(Request::flush()),
         other => Route::Application(Notice::Reach(other)),
     }
 }

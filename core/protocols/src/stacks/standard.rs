@@ -80,6 +80,12 @@ impl<P: Peer> Request<P> {
         Self::Delivery(delivery::Request::send(ticket, payload, recipients, goal))
     }
 
+    /// Sends the broadcasts that wait in a batch ([`streams::Request::Flush`]).
+    #[must_use]
+    pub fn flush() -> Self {
+        Self::Delivery(delivery::Request::flush())
+    }
+
     /// Whether the application accepts messages ([`streams::Request::Accept`]).
     #[must_use]
     pub fn accept(accepts: bool) -> Self {

@@ -3,26 +3,21 @@
 
 use core::time::Duration;
 
-use rumormill_contract::{Event, SocketPeer};
+use rumormill_contract::SocketPeer;
 use rumormill_protocols::protocols::streams;
-use rumormill_protocols::stacks::{delivery, standard};
+use rumormill_protocols::stacks::delivery;
 
 use super::Endpoint;
-use crate::cluster::Message;
 use crate::cluster::services::collecting::Update;
-
-/// The timer that turns this node's batched broadcasts into a segment.
-const TICK: standard::Timer<SocketPeer> =
-    standard::Timer::Delivery(delivery::Timer::Streams(streams::Timer::Tick));
+use crate::cluster::{Message, Request};
 
 impl Endpoint {
     /// Sends all updates that linger, so that a confirmed write or publication does not overtake them.
-    /// Broadcasts that are still being batched would begin to linger at the next tick, so that tick comes now.
+    /// Broadcasts that are still being batched would begin to linger at the next tick, so they leave now.
     pub(super) fn expedite_updates(&mut self, now: Duration) {
         self.view.advance(now);
         if self.services.broadcast.lingering.is_collected() && self.view.streams().has_draft() {
-            self.step_machine(Event::Timer(TICK));
-            self.drain();
+            self.request(Request::flush());
             self.continue_collecting();
         }
         let (services, cx) = &mut self.parts();

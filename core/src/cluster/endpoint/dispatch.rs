@@ -126,6 +126,7 @@ impl Endpoint {
     }
 
     fn finish_input(&mut self) {
+        self.flush_awaited();
         self.continue_pruning();
         self.continue_collecting();
         self.drain_transport();
@@ -178,7 +179,15 @@ impl Endpoint {
         }
     }
 
+    #[inline]
+    fn flush_awaited(&mut self) {
+        if let Some(request) = self.services.broadcast.take_flush() {
+            self.request(request);
+        }
+    }
+
     pub(super) fn on_sent(&mut self) {
+        self.flush_awaited();
         self.continue_collecting();
         if self.lifecycle_view().machine.leaving.has_newcomers() {
             self.request_lifecycle(lifecycle::Request::Sent);

@@ -73,6 +73,8 @@ pub(crate) struct Broadcast {
     /// The second instance of `reach`, which confirms processing. `host` runs it.
     processing: Node<SocketPeer, Confirmer<SocketPeer>>,
     host: Host<Confirmer<SocketPeer>>,
+    /// Whether `processing` has asked about messages that the protocol stack may still be batching.
+    must_flush: bool,
     /// When the members that have not acknowledged are next asked indirectly, through other
     /// members.
     next_relay: Duration,
@@ -113,6 +115,7 @@ impl Broadcast {
             reply,
             processing,
             host,
+            must_flush: false,
             next_relay,
             duplicates,
             has_rejected,
@@ -214,6 +217,11 @@ impl Broadcast {
             self.recent.confirm_latest(&progress.reach);
         }
         Ok(progress)
+    }
+
+    /// The request that sends the batch, if a confirmation of processing awaits it.
+    pub(crate) fn take_flush(&mut self) -> Option<Request> {
+        mem::take(&mut self.must_flush).then(Request::flush)
     }
 
     /// Passes this node's new segments to the collector, if they may linger.
@@ -335,6 +343,7 @@ impl Broadcast {
                 cx.events.push(Event::Acknowledged { sequence, by: member });
             }
             reach::Notice::Ended { ticket, outcome } => self.end(cx, ticket, outcome),
+            reach::Notice::Flush => self.must_flush = true,
             reach::Notice::Refused { why, .. } => {
                 self.reply = Some(Err(match why {
                     Refusal::NoRoom => SendError::Blocked,

@@ -32,18 +32,34 @@ fn to_send<P: Peer>(ticket: u64, among: RecipientSet<P>, goal: Goal) -> Request<
     Request::Send { ticket, payload: PAYLOAD, among, goal }
 }
 
-/// Sends a message, to which the broadcast layer gives a number.
+type Step = Vec<Effect<'static, u32, Confirmer<u32>>>;
+
+/// Sends a message, to which the broadcast layer gives a number. Returns the effects of that.
+fn send_step(process: &mut Process, number: u64, among: RecipientSet<u32>, goal: Goal) -> Step {
+    let mut chance = source(number);
+    let request = Event::Request(to_send(100 + number, among, goal));
+    let offered = notices(&process.act(request, &mut chance));
+    assert!(matches!(offered[..], [Notice::Broadcast { .. }]), "{offered:?}");
+    process.ask(has(0, 0, number + 1))
+}
+
+/// Sends a message, and returns the notices to the application.
 fn send(
     process: &mut Process,
     number: u64,
     among: RecipientSet<u32>,
     goal: Goal,
 ) -> Vec<Notice<u32>> {
-    let mut chance = source(number);
-    let request = Event::Request(to_send(100 + number, among, goal));
-    let offered = notices(&process.act(request, &mut chance));
-    assert!(matches!(offered[..], [Notice::Broadcast { .. }]), "{offered:?}");
-    notices(&process.ask(has(0, 0, number + 1)))
+    reports(&send_step(process, number, among, goal))
+}
+
+/// The notices of a step, without those that flush the broadcast layer.
+fn reports(step: &Step) -> Vec<Notice<u32>> {
+    notices(step).into_iter().filter(|notice| *notice != Notice::Flush).collect()
+}
+
+fn ask(number: u64) -> Message {
+    Message::Ask { key: 0, number }
 }
 
 fn have(first: u64, next: u64) -> Message {
@@ -76,9 +92,9 @@ fn asked<P: Peer>(process: &mut Process<P>) -> Option<(Vec<P>, u64)> {
     }
 }
 
-/// Fires the timer `ticks` times, and returns all notices.
+/// Fires the timer `ticks` times, and returns the reports.
 fn pass(process: &mut Process, ticks: u32) -> Vec<Notice<u32>> {
-    let tick = |_| notices(&process.act(Event::Timer(Tick), &mut source(1)));
+    let tick = |_| reports(&process.act(Event::Timer(Tick), &mut source(1)));
     (0..ticks).flat_map(tick).collect()
 }
 
@@ -87,7 +103,6 @@ fn a_message_is_met_when_all_members_have_answered() {
     let mut process = process(2, settings());
     let first = send(&mut process, 0, listed(2), all_within(1000));
     assert_eq!(first, [Notice::Sent { ticket: 100, number: 0, reach: reach(1, 3, &[1, 2]) }]);
-    assert_eq!(asked(&mut process), Some((vec![1, 2], 0)));
     let one = process.receive(1, have(0, 1));
     assert_eq!(notices(&one), [Notice::Has { ticket: 100, member: 1 }]);
     let both = process.receive(2, have(0, 1));
@@ -124,7 +139,7 @@ fn questions_are_repeated_less_and_less_often_until_the_time_is_over() {
     let mut process = process(1, settings());
     send(&mut process, 0, listed(1), all_within(2500));
     let at: Vec<u32> = (1..=300).filter(|_| asked(&mut process).is_some()).collect();
-    assert_eq!(at, [1, 21, 41, 61, 101, 141, 181, 241]);
+    assert_eq!(at, [21, 41, 61, 101, 141, 181, 241]);
 }
 
 #[test]
@@ -138,7 +153,7 @@ fn many_questions_are_spread_over_ticks() {
 }
 
 #[test]
-fn a_message_asks_all_members_unless_another_one_is_followed() {
+fn a_message_asks_all_members_unless_the_previous_one_is_pending() {
     let mut process = process(2, settings());
     let ask = |ticket| to_send(ticket, RecipientSet::Members, all_within(1000));
     let broadcast = |key| [Notice::Broadcast { payload: PAYLOAD, key }];
@@ -151,7 +166,102 @@ fn a_message_asks_all_members_unless_another_one_is_followed() {
 
     assert_eq!(notices(&process.ask(ask(2))), broadcast(None));
     process.ask(has(0, 0, 2));
-    assert_eq!(asked(&mut process), Some((vec![1], 1)));
+    assert_eq!(asked(&mut process), Some((vec![1, 2], 1)));
+
+    process.receive(1, have(0, 2));
+    process.receive(2, have(0, 2));
+    assert_eq!(notices(&process.ask(ask(3))), broadcast(Some(0)), "no tick has passed");
+}
+
+#[test]
+fn a_message_that_cannot_carry_its_request_is_asked_about_at_once() {
+    let mut process = process(2, settings());
+    let step = send_step(&mut process, 0, listed(1), all_within(1000));
+    assert_eq!(sent(&step), [(vec![1], ask(0))]);
+    assert!(notices(&step).contains(&Notice::Flush));
+}
+
+#[test]
+fn messages_behind_a_request_share_the_next_one_which_leaves_at_its_outcome() {
+    for recipients in [RecipientSet::Members, listed(2)] {
+        let mut process = process(2, settings());
+        send(&mut process, 0, recipients.clone(), all_within(1000));
+        for number in 1..4 {
+            let step = send_step(&mut process, number, recipients.clone(), all_within(1000));
+            assert_eq!(sent(&step), []);
+        }
+        assert_eq!(sent(&process.receive(1, have(0, 1))), []);
+        let outcome = process.receive(2, have(0, 1));
+        assert_eq!(sent(&outcome), [(vec![1, 2], ask(3))]);
+        assert!(notices(&outcome).contains(&Notice::Flush));
+        assert_eq!(asked(&mut process), None);
+    }
+}
+
+#[test]
+fn a_message_that_waits_for_a_crashed_member_delays_no_other_recipients() {
+    let mut process = process(2, settings());
+    send(&mut process, 0, RecipientSet::Members, all_within(1000));
+    let step = send_step(&mut process, 1, listed(1), all_within(1000));
+    assert_eq!(sent(&step), [(vec![1], ask(1))]);
+}
+
+#[test]
+fn a_silent_member_is_not_asked_about_each_new_message() {
+    let mut process = process(1, settings());
+    let mut requests = 0;
+    for number in 0..100 {
+        send(&mut process, number, listed(1), all_within(5000));
+        requests += sent(&process.act(Event::Timer(Tick), &mut source(1))).len();
+    }
+    assert_eq!(requests, 20 + 3, "one in each tick of the first period, and then only retries");
+}
+
+#[test]
+fn many_members_are_asked_again_in_turn_while_messages_overlap() {
+    let mut process = process(50, Settings { at_once: 10, ..settings() });
+    let mut requests = Vec::new();
+    for number in 0..20 {
+        send(&mut process, number, listed(50), all_within(1000));
+        let step = process.act(Event::Timer(Tick), &mut source(number));
+        let to = sent(&step).pop().map_or(Vec::new(), |(to, _)| to);
+        to.iter().for_each(|&member| _ = process.receive(member, have(0, number + 1)));
+        requests.push(to.len());
+    }
+    let total: usize = requests.iter().sum();
+    assert!((100..=200).contains(&total) && requests.iter().all(|&it| it < 25), "{requests:?}");
+}
+
+#[test]
+fn a_member_reports_its_progress_if_the_requests_stay_ahead_of_the_messages() {
+    let mut process = process(1, settings());
+    assert_eq!(process.receive(1, ask(5)), []);
+    assert_eq!(process.receive(1, ask(6)), [], "it has nothing to report");
+    assert_eq!(process.ask(has(1, 0, 3)), []);
+    assert_eq!(sent(&process.receive(1, ask(9))), [(vec![1], have(0, 3))]);
+    assert_eq!(sent(&process.ask(has(1, 0, 10))), [(vec![1], have(0, 10))]);
+}
+
+#[test]
+fn a_request_is_not_forgotten_for_an_earlier_one_that_it_has_overtaken() {
+    let carried = Event::Request(Request::Has { origin: 1, first: 0, next: 1, key: Some(0) });
+    for earlier in [carried, Event::Message { from: 1, message: ask(0) }] {
+        let mut process = process(1, settings());
+        process.receive(1, ask(4));
+        process.act(earlier, &mut common::NoDraw);
+        process.ask(has(1, 0, 2));
+        assert_eq!(sent(&process.ask(has(1, 0, 5))), [(vec![1], have(0, 5))]);
+    }
+}
+
+#[test]
+fn a_member_that_has_acknowledged_in_advance_still_counts() {
+    let mut process = process(2, settings());
+    send(&mut process, 0, listed(2), all_within(1000));
+    process.receive(1, have(0, 9));
+    send(&mut process, 1, listed(2), all_within(1000));
+    assert_eq!(asked(&mut process), Some((vec![1, 2], 1)));
+    assert_eq!(notices(&process.receive(1, have(0, 9))), [Notice::Has { ticket: 101, member: 1 }]);
 }
 
 #[test]
@@ -251,11 +361,13 @@ fn a_restarted_member_is_another_one_and_a_contact_becomes_the_incarnation_that_
 fn a_sample_is_drawn_once_and_shows_the_share() {
     let mut process = process(999, settings());
     let goal = Goal { share: Millionths(900_000), doubt: Millionths(1000), ..all_within(1000) };
-    let sent = send(&mut process, 0, RecipientSet::Members, goal);
-    let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
+    let step = send_step(&mut process, 0, RecipientSet::Members, goal);
+    let [Notice::Sent { reach, .. }, Notice::Flush] = &notices(&step)[..] else {
+        panic!("{step:?}")
+    };
     assert_eq!((reach.have, reach.of, reach.silent.len()), (1, 1000, 63));
     let members = reach.silent.clone();
-    assert_eq!(asked(&mut process), Some((sorted(members.clone()), 0)));
+    assert_eq!(sent(&step), [(members.clone(), ask(0))]);
     let answers = members.iter().flat_map(|&from| notices(&process.receive(from, have(0, 1))));
     let Some(Notice::Ended { outcome: Outcome::Met(reach), .. }) = answers.last() else {
         panic!("it is not met")
@@ -305,7 +417,7 @@ fn a_message_waits_until_the_broadcast_layer_has_room() {
     let refused = Notice::Refused { ticket: 1, why: Refusal::NoRoom };
     assert_eq!(notices(&process.ask(request)), [refused]);
     assert_eq!(process.ask(has(0, 0, 1)), [], "a message of another layer");
-    assert_eq!(pass(&mut process, 1), [Notice::Broadcast { payload: PAYLOAD, key: None }]);
+    assert_eq!(pass(&mut process, 1), [Notice::Broadcast { payload: PAYLOAD, key: Some(0) }]);
     let sent = notices(&process.ask(has(0, 0, 2)));
     assert!(matches!(sent[..], [Notice::Sent { ticket: 1, number: 1, .. }]), "{sent:?}");
 }
@@ -338,8 +450,7 @@ fn a_key_is_drawn_at_the_start() {
         let settings = Settings { keys: u32::MAX, ..settings() };
         let mut process: Process = Machine::new(0, [1], Confirmer::new(settings));
         process.act(Event::Start, &mut source(seed));
-        send(&mut process, 0, listed(1), all_within(1000));
-        let effects = process.act(Event::Timer(Tick), &mut source(1));
+        let effects = send_step(&mut process, 0, listed(1), all_within(1000));
         let question = effects.iter().find_map(|effect| match effect {
             Effect::Send { message: Message::Ask { key, .. }, .. } => Some(*key),
             _ => None,
@@ -350,7 +461,7 @@ fn a_key_is_drawn_at_the_start() {
 }
 
 #[test]
-fn a_member_is_asked_at_most_once_in_a_period_even_if_it_answers() {
+fn an_unanswered_request_is_repeated_after_a_period() {
     let mut process = process(1, settings());
     send(&mut process, 0, RecipientSet::Members, all_within(1000));
     send(&mut process, 1, RecipientSet::Members, all_within(1000));

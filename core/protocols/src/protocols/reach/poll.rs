@@ -5,8 +5,9 @@
 //! The sender asks all recipients or a random sample to acknowledge. The message gets an *outcome*
 //! when the requirement is met, or when the timeout passes.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use rumormill_contract::reach::{Millionths, Outcome, Reach};
 use rumormill_contract::{Context, Neighborhood, Peer, Protocol, Ticks, as_set};
@@ -76,8 +77,8 @@ pub struct Followed<P: Peer> {
     within: Ticks,
     /// The time that is left.
     left: Ticks,
-    /// How long to wait before sending an acknowledgement request. Zero, unless the message itself
-    /// already carried a request.
+    /// The age at which the acknowledgement request is first repeated. Zero while no request has
+    /// gone to all asked members at once.
     pub pause: Ticks,
     stage: Stage,
     /// The members that have skipped the message, and so will never have it.
@@ -114,6 +115,32 @@ impl<P: Peer> Followed<P> {
             lost: Vec::new(),
         }
     }
+
+    fn age(&self) -> Ticks {
+        Ticks(self.within.0 - self.left.0)
+    }
+
+    fn is_pending(&self) -> bool {
+        self.stage == Stage::Pending
+    }
+
+    fn is_requested(&self) -> bool {
+        self.pause > Ticks(0)
+    }
+}
+
+impl<P: Peer> Asked<P> {
+    /// Whether the member has left two requests unanswered. `tries` is already 1 before the first.
+    fn is_overdue(&self) -> bool {
+        self.tries > 2
+    }
+
+    /// Records a request to the member, and schedules its repetition.
+    fn back_off(&mut self, settings: &Settings) {
+        let tries = self.tries.max(1);
+        self.wait = Ticks(settings.period.0.saturating_mul(gap(tries.into())));
+        self.tries = tries.saturating_add(1);
+    }
 }
 
 impl<P: Peer> Poll<P> {
@@ -140,10 +167,26 @@ impl<P: Peer> Poll<P> {
     }
 
     /// Whether the message of the poll `new` can join this poll instead. This poll must still be
-    /// open, and both polls must ask the whole view.
+    /// open, and both polls must ask the same members of equally many recipients.
     #[must_use]
     pub fn also_asks_for(&self, new: &Self) -> bool {
-        !self.is_closed && self.size == new.size && self.asks_all() && new.asks_all()
+        let recipients = |poll: &Self| (poll.size, poll.own, poll.of_view, poll.asked.len());
+        let members = |poll: &Self| BTreeSet::from_iter(poll.asked.iter().map(|it| it.peer));
+        !self.is_closed
+            && recipients(self) == recipients(new)
+            && (self.asks_all() || members(self) == members(new))
+    }
+
+    /// Whether the latest message has its outcome.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        !self.messages.back().is_some_and(Followed::is_pending)
+    }
+
+    /// Whether the message of the latest request still lacks its outcome.
+    #[must_use]
+    pub fn has_request_in_flight(&self) -> bool {
+        self.messages.iter().rfind(|it| it.is_requested()).is_some_and(Followed::is_pending)
     }
 
     /// The number of tracked messages.
@@ -153,10 +196,10 @@ impl<P: Peer> Poll<P> {
     }
 
     /// The members that have left two requests unanswered, each with the first message that it may
-    /// lack. The test is `tries > 2` because `tries` is already 1 before the first request.
+    /// lack.
     pub fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
-        self.asked.iter().filter(|member| member.tries > 2).filter_map(|member| {
-            let lacks = |it: &&Followed<P>| it.stage == Stage::Pending && it.number >= member.next;
+        self.asked.iter().filter(|member| member.is_overdue()).filter_map(|member| {
+            let lacks = |it: &&Followed<P>| it.is_pending() && it.number >= member.next;
             Some((member.peer, self.messages.iter().find(lacks)?.number))
         })
     }
@@ -164,6 +207,8 @@ impl<P: Peer> Poll<P> {
     /// Starts tracking another message.
     pub fn follow(&mut self, number: u64, message: Followed<P>, mut report: impl FnMut(Notice<P>)) {
         let ticket = message.ticket;
+        // An application may have acknowledged this number in advance, which counts only once it is asked.
+        self.asked.iter_mut().for_each(|member| member.next = member.next.min(number));
         self.messages.push_back(Followed { number, ..message });
         let index = self.messages.len() - 1;
         report(Notice::Sent { ticket, number, reach: self.reach(index) });
@@ -172,7 +217,7 @@ impl<P: Peer> Poll<P> {
 
     /// See [`Confirmer::pending`](crate::protocols::reach::Confirmer::pending).
     pub fn pending(&self) -> impl Iterator<Item = (u64, Reach<P>)> {
-        let pending = self.messages.iter().enumerate().filter(|(_, it)| it.stage == Stage::Pending);
+        let pending = self.messages.iter().enumerate().filter(|(_, it)| it.is_pending());
         pending.map(|(index, it)| (it.ticket, self.reach(index)))
     }
 
@@ -198,8 +243,35 @@ impl<P: Peer> Poll<P> {
         }
     }
 
-    /// Returns the acknowledgement request to send at this tick: the sequence number to ask about,
-    /// and the members to ask.
+    /// Returns the first acknowledgement request about the new messages: the sequence number to ask
+    /// about, and the members to ask.
+    ///
+    /// Returns `None` if no new message lacks its outcome, or if the members are too many to be asked
+    /// at once. [`questions`](Self::questions) asks those, and it asks the overdue members.
+    pub fn first_question(&mut self, settings: &Settings) -> Option<(u64, Vec<P>)> {
+        if settings.ticks(self.asked.len()) > 1 {
+            return None;
+        }
+        let mut latest = None;
+        for message in self.messages.iter_mut().rev().take_while(|it| !it.is_requested()) {
+            latest = latest.or(message.is_pending().then_some(message.number));
+            if latest.is_some() {
+                message.pause = Ticks(message.age().0.saturating_add(settings.period.0));
+            }
+        }
+        let number = latest?;
+        let mut to = Vec::new();
+        for member in self.asked.iter_mut().filter(|it| it.next <= number && !it.is_overdue()) {
+            to.push(member.peer);
+            if member.tries == 0 {
+                member.back_off(settings);
+            }
+        }
+        Some((number, to))
+    }
+
+    /// Returns the repeated or staggered request to send at this tick: the sequence number to ask
+    /// about, and the members to ask.
     ///
     /// The request is for the latest message that has no outcome and whose `pause` has elapsed.
     /// Returns `None` if there is no such message.
@@ -208,9 +280,7 @@ impl<P: Peer> Poll<P> {
         context: &mut Context<'_, P, X>,
         settings: &Settings,
     ) -> Option<(u64, Vec<P>)> {
-        let is_due = |message: &&Followed<P>| {
-            message.stage == Stage::Pending && message.within.0 - message.left.0 >= message.pause.0
-        };
+        let is_due = |it: &&Followed<P>| it.is_pending() && it.age() >= it.pause;
         let number = self.messages.iter().rfind(is_due).map(|message| message.number);
         let ticks = settings.ticks(self.asked.len());
         let mut to = Vec::new();
@@ -225,8 +295,7 @@ impl<P: Peer> Poll<P> {
             }
             if member.wait == Ticks(0) {
                 to.push(member.peer);
-                member.wait = Ticks(settings.period.0.saturating_mul(gap(member.tries.into())));
-                member.tries = member.tries.saturating_add(1);
+                member.back_off(settings);
             }
         }
         Some((number?, to))
@@ -272,15 +341,26 @@ impl<P: Peer> Poll<P> {
         if is_missed { Outcome::Missed(reach) } else { Outcome::Open(reach) }
     }
 
-    /// Counts a member's acknowledgement of the messages `first..next` (lines 15 to 17 of the
+    /// Counts a member's acknowledgement of the messages `first..next` (lines 17 to 19 of the
     /// parent module's pseudo-code).
-    pub fn count(&mut self, from: P, first: u64, next: u64, mut report: impl FnMut(Notice<P>)) {
+    pub fn count(
+        &mut self,
+        from: P,
+        Range { start: first, end: next }: Range<u64>,
+        settings: &Settings,
+        mut report: impl FnMut(Notice<P>),
+    ) {
+        let turn = Ticks(settings.tick.0.saturating_mul(settings.ticks(self.asked.len())));
         let is_it = |asked: &P| *asked == from || asked.is_contact() && from.supersedes(asked);
         let Some(member) = self.asked.iter_mut().find(|it| is_it(&it.peer)) else { return };
         member.peer = from;
         member.tries = 0;
         let known = member.next;
         member.next = known.max(next);
+        if next > known {
+            // A member that makes progress may be asked again once the others have had their turn.
+            member.wait = member.wait.min(turn);
+        }
         let begin = self.messages.partition_point(|message| message.number < known);
         let end = self.messages.partition_point(|message| message.number < next);
         for index in begin..end.max(begin) {

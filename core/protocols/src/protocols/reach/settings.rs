@@ -17,9 +17,9 @@ use crate::protocols::streams::NotSent;
 /// The settings of delivery confirmation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The timer granularity. Acknowledgement requests are sent only at ticks.
+    /// The timer granularity. A request waits at most this long behind an earlier one.
     pub tick: Ticks,
-    /// The minimum interval between two requests to the same member.
+    /// The time after which an unanswered request is first repeated.
     pub period: Ticks,
     /// The average number of requests per tick. If more members are asked, the requests are spread
     /// over several ticks to avoid a burst of acknowledgements. Members likewise spread out their
@@ -41,7 +41,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// The default settings, with `period` between two requests to the same member. Up to 10,000
+    /// The default settings, which repeat an unanswered request after `period`. Up to 10,000
     /// members are asked, and as many messages tracked.
     #[must_use]
     pub fn asking_every(period: Ticks) -> Self {
@@ -192,6 +192,8 @@ pub enum Notice<P: Peer> {
     /// The broadcast layer rejected a message that was given to it directly, without a request for
     /// confirmation.
     NotSent(Refusal),
+    /// To the broadcast layer: members are being asked about the messages that it is still batching.
+    Flush,
 }
 
 /// Why a message was not sent.

@@ -134,6 +134,9 @@ pub enum Request {
     /// every member has them. A slow application can then repeat `Accept(false)` to show that it is
     /// still reading. Each repetition restarts the origins' stall timeout for this node.
     Accept(bool),
+    /// Sends the batched messages at once, because a caller awaits them. [`Request::Ask`] implies
+    /// this. It has no effect without [stability](super::Streams::with_stability).
+    Flush,
 }
 
 /// What streams report to the layer above.

@@ -13,8 +13,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "takes_the_question_for_the_message",
         thought: "an acknowledgement request shows that its message exists",
         file: REACH,
-        right: "self.origins[index].question = Some((key, number));",
-        wrong: "self.origins[index].question = Some((key, number));\n        self.origins[index].next = self.origins[index].next.max(number + 1);",
+        right: "origin.remember(key, number);",
+        wrong: "origin.remember(key, number);\n        origin.next = origin.next.max(number + 1);",
     },
     Bug {
         name: "believes_any_key",
@@ -27,8 +27,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "claims_what_it_skipped",
         thought: "a node that has a message has all earlier ones",
         file: REACH,
-        right: "Message::Have { key, first: *first, next: *next }",
-        wrong: "Message::Have { key, first: 0, next: *next }",
+        right: "Message::Have { key, first: self.first, next: self.next }",
+        wrong: "Message::Have { key, first: 0, next: self.next }",
     },
     Bug {
         name: "asks_the_nearest",
@@ -76,7 +76,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "asks_once",
         thought: "every acknowledgement request is answered",
         file: POLL,
-        right: "Ticks(settings.period.0.saturating_mul(gap(member.tries.into())))",
+        right: "Ticks(settings.period.0.saturating_mul(gap(tries.into())))",
         wrong: "Ticks(u32::MAX)",
     },
 ];
