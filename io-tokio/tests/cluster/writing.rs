@@ -1,10 +1,16 @@
 //! What a write to the map promises when it returns.
 
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
 use rumormill_tokio::cluster::map::WriteError;
 use rumormill_tokio::cluster::testing::Link;
 use rumormill_tokio::cluster::{All, Cluster, Live, MemoryNetwork, NotReady, Outcome, Recipients};
 use tempfile::tempdir;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{Instant, sleep};
 
 use crate::map::until_all_have;
@@ -49,6 +55,87 @@ async fn writes_that_are_awaited_together_share_their_acknowledgements() -> Resu
         JoinSet::from_iter((0..200).map(|key| map.put(key.to_string(), "1").into_future()));
     assert!(writes.join_all().await.iter().all(|it| it.is_ok()));
     assert!(sent() - before < 200, "{} datagrams", sent() - before);
+    Ok(())
+}
+
+/// Without latency, only a timer makes time pass.
+#[tokio::test(start_paused = true)]
+async fn awaited_writes_wait_for_no_timer() -> Result {
+    let network = MemoryNetwork::new(3);
+    let [a, _b, _c] = &cluster(&network).await?;
+    let map = a.map();
+    map.put("first", "1").confirmed_by(All).await?.into_result()?;
+    network.set_latency(Duration::ZERO, Duration::ZERO);
+    sleep(secs(1)).await;
+    let begun = Instant::now();
+    for _ in 0..10 {
+        map.put("plain", "1").await?;
+        map.put("confirmed", "1").confirmed_by(All).await?.into_result()?;
+        map.put("local", "1").local().await?;
+        let (one, other) = tokio::join!(map.put("one", "1"), map.delete("other"));
+        one.and(other)?;
+    }
+    assert_eq!(begun.elapsed(), Duration::ZERO);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn plain_writes_form_a_batch_while_an_acknowledgement_is_awaited() -> Result {
+    let [a, b, c] = &cluster(&MemoryNetwork::new(3)).await?;
+    a.map().put("first", "1").confirmed_by(All).await?.into_result()?;
+    let received = || [b, c].map(|it| it.metrics().counters.incoming.accepted);
+    let before = received();
+    let mut writes = JoinSet::new();
+    for key in 0..50 {
+        writes.spawn(a.map().put(key.to_string(), "1").into_future());
+        yield_now().await;
+    }
+    assert!(writes.join_all().await.iter().all(|it| it.is_ok()));
+    let after = received();
+    let at_bystander = (after[0] - before[0]).min(after[1] - before[1]);
+    assert!(at_bystander < 10, "{at_bystander} datagrams");
+    Ok(())
+}
+
+/// So many writes travel down a tree of relays.
+#[tokio::test(start_paused = true)]
+async fn a_plain_write_of_a_busy_writer_takes_one_round_trip() -> Result {
+    let network = MemoryNetwork::new(3);
+    let nodes: [_; 16] = cluster(&network).await?;
+    network.set_latency(millis(1), Duration::ZERO);
+    sleep(secs(30)).await;
+    for writer in &nodes[..4] {
+        writer.map().put("large", vec![0; 40_000]).confirmed_by(All).await?.into_result()?;
+        let begun = Instant::now();
+        for _ in 0..20 {
+            writer.map().put("small", "1").await?;
+        }
+        assert!(begun.elapsed() < 20 * millis(2) + millis(5), "{:?}", begun.elapsed());
+    }
+    assert!(nodes.iter().any(|it| it.metrics().writes_relayed > 0));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn blocked_writes_sleep_until_their_turn() -> Result {
+    const WRITES: usize = 3000;
+    let network = MemoryNetwork::new(3);
+    let a = node(&network).config(config(|it| it.limits.confirmations = 100)).join().await?;
+    let _b = node(&network).seed(a.address()).join().await?;
+    a.map().put("first", "1").confirmed_by(All).await?.into_result()?;
+    let polls = Arc::new(AtomicUsize::new(0));
+    let write = |key: usize| {
+        let mut write = a.map().put(key.to_string(), "1").confirmed_by(All).into_future();
+        let polls = Arc::clone(&polls);
+        poll_fn(move |cx| {
+            polls.fetch_add(1, Relaxed);
+            write.as_mut().poll(cx)
+        })
+    };
+    for outcome in JoinSet::from_iter((0..WRITES).map(write)).join_all().await {
+        outcome?.into_result()?;
+    }
+    assert!(polls.load(Relaxed) < 6 * WRITES, "{polls:?} polls");
     Ok(())
 }
 

@@ -161,6 +161,12 @@ impl<P: Peer> Map<P> {
         self.next
     }
 
+    /// The dot of the oldest write that waits for [`Timer::Batch`].
+    #[must_use]
+    pub fn first_batched(&self) -> Option<Dot> {
+        self.batch.as_ref()?.0.first().map(Entry::dot)
+    }
+
     /// Whether the replica lacks entries because it is at capacity.
     #[must_use]
     pub fn is_full(&self) -> bool {

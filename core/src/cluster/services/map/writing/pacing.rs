@@ -52,6 +52,11 @@ impl Pacing {
         }
     }
 
+    /// Whether this node sends bulk writes directly to the member. Without a route, that holds for all.
+    pub(crate) fn is_child(&self, member: SocketPeer) -> bool {
+        self.children.is_empty() || self.children.contains_key(&member)
+    }
+
     /// Whether a write has to wait. If so, notes for whom.
     pub(crate) fn blocks(&mut self, cx: &Cx<'_>) -> bool {
         let paths = &cx.transport.paths;
@@ -100,7 +105,7 @@ impl Pacing {
         }
         let paths = &cx.transport.paths;
         let mut awaited = mem::take(&mut self.awaited);
-        let is_child = |it: &SocketPeer| self.children.is_empty() || self.children.contains_key(it);
+        let is_child = |it: &SocketPeer| self.is_child(*it);
         let keeps_up = |it| paths.is_answering(it) && !paths.is_draining(it);
         if !awaited.is_empty() && !cx.view.neighbors().filter(is_child).any(keeps_up) {
             awaited.clear();
