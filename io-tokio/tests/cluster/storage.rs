@@ -166,20 +166,27 @@ async fn nodes_that_have_left_one_by_one_find_the_one_with_a_fixed_address() -> 
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_file_shrinks_when_its_keys_are_deleted() -> Result {
-    let root = tempdir()?;
-    let a = node(&MemoryNetwork::new(12)).data_dir(root.path()).join().await?;
-    let length = || fs::metadata(root.path().join("map.redb")).map(|file| file.len());
-    for number in 0..24 {
-        a.map().put(format!("key-{number}"), vec![0; 1 << 20]).await?;
+async fn the_file_shrinks_after_its_keys_are_deleted() -> Result {
+    for leaves in [true, false] {
+        let root = tempdir()?;
+        let a = node(&MemoryNetwork::new(12)).data_dir(root.path()).join().await?;
+        let length = || fs::metadata(root.path().join("map.redb")).map(|file| file.len());
+        for number in 0..24 {
+            a.map().put(format!("key-{number}"), vec![0; 1 << 20]).await?;
+        }
+        let _ = a.map().put("last", "x").stored().at_least(1).await?;
+        assert!(length()? > 48 << 20);
+        for number in 0..23 {
+            a.map().delete(format!("key-{number}")).await?;
+        }
+        assert!(length()? > 44 << 20, "a compaction has interrupted the deletion");
+        if leaves {
+            a.leave().await?;
+        } else {
+            sleep(secs(6)).await;
+        }
+        assert!(length()? < 40 << 20);
     }
-    let _ = a.map().put("last", "x").stored().at_least(1).await?;
-    assert!(length()? > 48 << 20);
-    for number in 0..24 {
-        a.map().delete(format!("key-{number}")).await?;
-    }
-    a.leave().await?;
-    assert!(length()? < 40 << 20);
     Ok(())
 }
 

@@ -106,7 +106,7 @@ impl Disk {
             return Err(failure.clone());
         }
         if let State::Open(file, _) = &mut self.state {
-            match file.commit(commit, size) {
+            match file.commit(commit, size, is_last) {
                 Ok(()) => self.check_names()?,
                 Err(Fault::Full(error)) => return Err(self.pause_after(error.into())),
                 Err(Fault::Overwritten) => self.lose(Loss::Overwritten),

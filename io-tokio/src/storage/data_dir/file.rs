@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use redb::{
@@ -26,6 +27,10 @@ const CACHE: usize = 4 << 20;
 /// its live records. The slack leaves room for the map's tombstones, which `size` does not count.
 const SLACK: u64 = 40 << 20;
 
+/// A deletion counts as over when the records have not shrunk across this many commits or checks. One
+/// is too few, since a replica also commits while the deleting writer waits for its own disk.
+const TREND: usize = 4;
+
 /// The keys and values of a file.
 pub(super) type Records<'a> = &'a mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>;
 
@@ -48,6 +53,8 @@ pub(super) struct RecordFile {
     was_touched: bool,
     /// The length of the file and the size of its records after the latest compaction.
     compacted: (u64, u64),
+    /// The size of the records at each of the latest commits and checks, oldest first.
+    sizes: [u64; TREND],
 }
 
 impl RecordFile {
@@ -68,7 +75,8 @@ impl RecordFile {
     }
 
     fn new(file: File) -> io::Result<Self> {
-        Ok(Self { guard: Guard::new(file)?, database: None, was_touched: false, compacted: (0, 0) })
+        let guard = Guard::new(file)?;
+        Ok(Self { guard, database: None, was_touched: false, compacted: (0, 0), sizes: [0; TREND] })
     }
 
     pub(super) fn info(&self) -> io::Result<FileInfo> {
@@ -82,14 +90,21 @@ impl RecordFile {
         self.with(|database| read(database, load))
     }
 
-    /// Checks the file, and then stores `commit`, if given. `size` is the size of all live records.
-    pub(super) fn commit(&mut self, commit: Option<&Commit>, size: u64) -> Result<(), Fault> {
+    /// Checks the file, stores `commit` if given, and compacts the file if that is due. `size` is the size of
+    /// all live records. With `is_last`, the node is stopping.
+    pub(super) fn commit(
+        &mut self,
+        commit: Option<&Commit>,
+        size: u64,
+        is_last: bool,
+    ) -> Result<(), Fault> {
         self.check()?;
-        let Some(commit) = commit else { return Ok(()) };
-        self.with(|database| write(database, commit.replaces_all(), commit.records()))
-            .map_err(|error| self.diagnose(error))?;
-        self.check()?;
-        match self.compact(size).map_err(|error| self.diagnose(error)) {
+        if let Some(commit) = commit {
+            self.with(|database| write(database, commit.replaces_all(), commit.records()))
+                .map_err(|error| self.diagnose(error))?;
+            self.check()?;
+        }
+        match self.compact(size, is_last).map_err(|error| self.diagnose(error)) {
             Err(Fault::Full(_)) => Ok(()),
             result => result,
         }
@@ -127,11 +142,14 @@ impl RecordFile {
         }
     }
 
-    fn compact(&mut self, size: u64) -> Result<(), redb::Error> {
+    fn compact(&mut self, size: u64, is_last: bool) -> Result<(), redb::Error> {
         let length = self.guard.metadata()?.len();
         let (compacted, former_size) = self.compacted;
         let is_worthwhile = length >= 2 * compacted || 2 * size < former_size;
-        if length > SLACK + 4 * size && is_worthwhile {
+        // During a long deletion, a compaction would move records that are about to go.
+        let is_shrinking = size < mem::replace(&mut self.sizes[0], size);
+        self.sizes.rotate_left(1);
+        if length > SLACK + 4 * size && is_worthwhile && (is_last || !is_shrinking) {
             // Recorded first, so that a failed compaction is not repeated at once.
             self.compacted = (length, size);
             self.with(|database| Ok(database.compact(CompactionMode::Balanced)?))?;
