@@ -7,6 +7,7 @@
 mod bottlenecks;
 pub(super) mod broadcast;
 pub(super) mod collecting;
+mod deadlines;
 pub(super) mod error;
 mod fitness;
 pub mod gauges;

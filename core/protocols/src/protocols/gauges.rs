@@ -109,9 +109,11 @@ impl<P: Peer> Gauges<P> {
     /// only while it holds fewer slots than are still free.
     fn can_serve(&self, parent: P) -> bool {
         let parents = self.collections.values().filter_map(|it| it.parent);
-        let held = parents.filter(|(it, _)| *it == parent).count();
+        let held = || parents.filter(|(it, _)| *it == parent).count();
         let slots = (self.settings.collections as usize).saturating_mul(2);
-        held < slots.saturating_sub(self.collections.len())
+        let free = slots.saturating_sub(self.collections.len());
+        // Counting takes a scan, which is needless while most slots are free.
+        self.collections.len() < free || held() < free
     }
 
     /// Starts a collection with this node's own value, and delegates the other members (lines 1 to

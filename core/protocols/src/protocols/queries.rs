@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!  1: function Ask(name, payload, members)
-//!  2:   send(QUERY, id, floor, name, payload) to the members, a limited number per tick
+//!  2:   send(QUERY, id, floor, name, payload) to the members, a limited number at a time
 //!  3: function Query(q, id, floor, name, payload)     ▷ The queries of q below `floor` have ended
 //!  4:   if id ≥ floor and the query is new then remember id, and run the handler
 //!  5: function Answer(q, id, answer)                  ▷ The handler has finished
@@ -44,6 +44,7 @@ use rumormill_contract::{Change, Context, Peer, Protocol};
 use serde::{Deserialize, Serialize};
 
 mod asking;
+mod hint;
 mod message;
 mod responding;
 mod settings;
@@ -51,6 +52,7 @@ mod slots;
 mod tally;
 
 use crate::protocols::queries::asking::Open;
+use crate::protocols::queries::hint::Hint;
 pub use crate::protocols::queries::message::Message;
 use crate::protocols::queries::responding::Asker;
 pub use crate::protocols::queries::settings::{
@@ -82,6 +84,9 @@ pub struct Queries<P: Peer> {
     open: BTreeMap<QueryId, Box<Open<P>>>,
     /// The identifier of this node's next query.
     next: QueryId,
+    /// Lets a new query skip the queries that are answered, but not read yet.
+    #[serde(skip)]
+    floor_hint: Hint,
     slots: Slots<P>,
     /// The bytes of the answers that this node is fetching.
     fetching: u64,
@@ -112,6 +117,7 @@ impl<P: Peer> Queries<P> {
             armed,
             open,
             next,
+            floor_hint: Hint::default(),
             slots: Slots::new(settings.queries),
             fetching,
             fetching_by_member: Tally::default(),
@@ -151,8 +157,12 @@ impl<P: Peer> Protocol<P> for Queries<P> {
             Message::Unknown { id } => self.on_unknown(context, from, id),
             Message::Offer { id, length, is_lost } => {
                 self.on_offer(context, (from, id), length, is_lost);
+                self.continue_asking(context, id);
             }
-            Message::Answer { id, answer } => self.on_answer(context, from, id, answer),
+            Message::Answer { id, answer } => {
+                self.on_answer(context, from, id, answer);
+                self.continue_asking(context, id);
+            }
         }
     }
 

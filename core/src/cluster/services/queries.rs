@@ -48,6 +48,7 @@ use self::call::{LEAVING, failure};
 use self::diverted::Diverted;
 use self::waiting::Waiting;
 use super::Service;
+use super::deadlines::Deadlines;
 use super::error::{ServiceError, addressees, check_usable};
 use super::machine::ServiceMachine;
 use crate::cluster::config::layers::MachineSettings;
@@ -97,7 +98,7 @@ pub struct Reply {
 pub(crate) struct QueriesService {
     pub(super) protocol: ServiceMachine<Queries<SocketPeer>>,
     /// When the queries of this node expire.
-    deadlines: BTreeMap<QueryId, Duration>,
+    deadlines: Deadlines<QueryId>,
     pub(crate) readable: BTreeSet<QueryId>,
     /// Incoming queries that the application has not polled.
     pub(crate) received: VecDeque<Query>,
@@ -112,10 +113,10 @@ pub(crate) struct QueriesService {
 
 impl QueriesService {
     pub(super) fn new(config: &Config) -> Self {
-        let (deadlines, readable, received) = Default::default();
+        let (readable, received) = Default::default();
         Self {
             protocol: ServiceMachine::new(Queries::new(config.queries()), send, 0),
-            deadlines,
+            deadlines: Deadlines::new(),
             readable,
             received,
             answers_until: Duration::ZERO,
@@ -195,7 +196,7 @@ impl QueriesService {
         if self.is_open(id) {
             self.request(cx, Request::Close(id));
         }
-        self.deadlines.remove(&id);
+        self.deadlines.remove(id);
         self.readable.remove(&id);
         self.diverted.open.remove(&id);
         self.diverted.readable.remove(&id);
@@ -235,7 +236,8 @@ impl QueriesService {
 
     /// Expires the queries whose timeouts have passed at this time.
     fn expire(&mut self, cx: &mut Cx<'_>, time: Duration) {
-        for (id, _) in Vec::from_iter(self.deadlines.extract_if(.., |_, at| *at <= time)) {
+        while let Some(id) = self.deadlines.due(time) {
+            self.deadlines.remove(id);
             self.request(cx, Request::Expire(id));
         }
     }
@@ -285,7 +287,7 @@ impl QueriesService {
 
 impl Service for QueriesService {
     fn deadline(&self, _: &NodeView) -> Option<Duration> {
-        self.deadlines.values().copied().chain(self.protocol.host.deadline()).min()
+        self.deadlines.earliest().into_iter().chain(self.protocol.host.deadline()).min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {

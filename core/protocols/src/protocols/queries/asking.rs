@@ -1,9 +1,10 @@
 //! The asker's side of [`queries`](super): sends queries, and collects their answers. Line numbers
 //! refer to the pseudocode in that module.
 //!
-//! A query goes out in *bursts*, to a limited number of members per tick. A member sends a short
-//! answer at once. It only *offers* a long answer, which this node *fetches* when its byte budget
-//! allows. Answers are queued until the application reads them.
+//! A query goes out in *bursts*, each to a limited number of members. The next burst follows when
+//! these members have responded, or at the next tick. A member sends a short answer at once. It
+//! only *offers* a long answer, which this node *fetches* when its byte budget allows. Answers are
+//! queued until the application reads them.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -14,6 +15,7 @@ use rumormill_contract::subject::Subject;
 use rumormill_contract::{Context, Peer, Ticks};
 use serde::{Deserialize, Serialize};
 
+use crate::protocols::queries::hint::Hint;
 use crate::protocols::queries::slots::Permit;
 use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer};
 
@@ -110,7 +112,7 @@ impl<P: Peer> Queries<P> {
 
     /// The oldest query that still awaits an answer. Responders may forget all earlier ones.
     fn floor(&self) -> QueryId {
-        let first = self.open.iter().find(|(_, open)| !open.waiting.is_empty());
+        let first = self.open.range(self.floor_hint.0..).find(|(_, open)| !open.waiting.is_empty());
         first.map_or(self.next, |(id, _)| *id)
     }
 
@@ -120,8 +122,19 @@ impl<P: Peer> Queries<P> {
         }
     }
 
+    /// Sends the next burst of a query if no response to its earlier bursts is outstanding.
+    pub(super) fn continue_asking(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        if let Some(open) = self.open.get(&id)
+            && !open.unasked.is_empty()
+            && open.waiting.values().all(|stage| *stage != Stage::Asked)
+        {
+            self.send_burst(context, id);
+        }
+    }
+
     fn send_burst(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
         let floor = self.floor();
+        self.floor_hint = Hint(floor);
         let open = self.open.get_mut(&id).expect("it is open");
         let burst = open.unasked.len().min(self.settings.burst as usize);
         let mut members = Vec::from_iter(open.unasked.drain(..burst));

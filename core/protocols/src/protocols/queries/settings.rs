@@ -22,7 +22,7 @@ pub const MAX_ERROR: usize = 1024;
 /// The settings of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The time between two bursts. A query is sent to its members in groups, called bursts.
+    /// The longest time between two bursts. A query is sent to its members in groups, called bursts.
     pub tick: Ticks,
     /// The time between two polls.
     pub period: Ticks,

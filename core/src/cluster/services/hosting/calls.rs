@@ -15,6 +15,7 @@ use rumormill_contract::{CallId, SocketPeer};
 use siphasher::sip::SipHasher13;
 
 use super::ProtocolError;
+use crate::cluster::services::deadlines::Deadlines;
 
 /// The maximum number of open calls plus untaken results. Tracking this many takes a few megabytes.
 const CAPACITY: usize = 1 << 16;
@@ -27,9 +28,8 @@ pub(super) struct Calls {
     /// nodes and earlier runs differ.
     issued: Range<u64>,
     capacity: usize,
-    /// The calls without a result, with their deadlines.
-    open: BTreeMap<CallId, Duration>,
-    deadlines: BTreeSet<(Duration, CallId)>,
+    /// The calls without a result.
+    open: Deadlines<CallId>,
     /// Results that were not taken yet. They are only ever moved, so they are unwind safe.
     results: AssertUnwindSafe<BTreeMap<CallId, Result<Answer, ProtocolError>>>,
     /// The ended calls that `poll_ended` has not returned.
@@ -41,8 +41,8 @@ impl Calls {
         let me = postcard::to_allocvec(&me).expect("its length is known");
         let first = SipHasher13::new().hash(&me) >> 1;
         let capacity = budget.cap(budget::REQUESTS, CAPACITY);
-        let (open, deadlines, results, unreported) = Default::default();
-        Self { issued: first..first, capacity, open, deadlines, results, unreported }
+        let (results, unreported) = Default::default();
+        Self { issued: first..first, capacity, open: Deadlines::new(), results, unreported }
     }
 
     pub(super) fn begin(&mut self, deadline: Duration) -> Result<CallId, ProtocolError> {
@@ -52,7 +52,6 @@ impl Calls {
         let call = CallId(self.issued.end);
         self.issued.end += 1;
         self.open.insert(call, deadline);
-        self.deadlines.insert((deadline, call));
         Ok(call)
     }
 
@@ -62,20 +61,19 @@ impl Calls {
 
     /// Records the result of a call. Only the first result of an open call counts.
     pub(super) fn end(&mut self, call: CallId, result: Result<Answer, ProtocolError>) {
-        if let Some(deadline) = self.open.remove(&call) {
-            self.deadlines.remove(&(deadline, call));
+        if self.open.remove(call) {
             self.results.insert(call, result);
             self.unreported.insert(call);
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.deadlines.first().map(|(at, _)| *at)
+        self.open.earliest()
     }
 
     /// Fails all calls whose deadlines are at or before `time`.
     pub(super) fn fail_until(&mut self, time: Duration, error: &ProtocolError) {
-        while let Some(&(_, call)) = self.deadlines.first().filter(|(at, _)| *at <= time) {
+        while let Some(call) = self.open.due(time) {
             self.end(call, Err(error.clone()));
         }
     }
