@@ -299,6 +299,17 @@ impl Transport {
         }
     }
 
+    /// Copies a short segment of broadcast data out of the latest packet, if that may be a large
+    /// one. The store budgets only the default datagram size for the segment, but a slice would
+    /// keep the whole packet in memory.
+    pub(crate) fn detach(&mut self, segment: &mut streams::Part) {
+        if (self.has_bundle || self.paths.max_datagram > DEFAULT_MAX_DATAGRAM)
+            && segment.bytes().len() < DEFAULT_MAX_DATAGRAM
+        {
+            segment.detach(|bytes| self.datagrams.copy(bytes));
+        }
+    }
+
     pub(crate) fn deadline(&self) -> Option<Duration> {
         self.datagrams.deadline().into_iter().chain(self.paths.deadline()).min()
     }
@@ -387,17 +398,7 @@ impl Transport {
         let Some(&tag) = chunk.first() else { return Ok(()) };
         if tag != FRAGMENT && Lane::of(tag).is_none() {
             let reader = &mut Reader::new(&chunk);
-            let mut message = path::Message::decode(reader)?;
-            // Copy a short segment of broadcast data out of its datagram. The segment is stored for
-            // retransmission, and the store budgets only the default datagram size for it. A slice
-            // would keep the whole larger datagram in memory.
-            if (self.has_bundle || self.paths.max_datagram > DEFAULT_MAX_DATAGRAM)
-                && let streams::Message::Part { part, .. } = &mut message
-                && part.bytes().len() < DEFAULT_MAX_DATAGRAM
-            {
-                part.detach(|bytes| self.datagrams.copy(bytes));
-            }
-            self.arrived = Some(wrap(message));
+            self.arrived = Some(wrap(path::Message::decode(reader)?));
             let read = chunk.len() - reader.remaining();
             chunk.advance(read);
         } else if let Some(mut bytes) =

@@ -1,17 +1,34 @@
 //! Paces the *segments*, the datagram-sized units of broadcast data, on their way to the protocol stack.
 
 use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::streams;
+use rumormill_protocols::stacks::delivery::Message::Streams;
 
 use super::Endpoint;
 use crate::cluster::Message;
 
 impl Endpoint {
     #[inline]
-    pub(super) fn receive_segment(&mut self, from: SocketPeer, segment: Message) {
+    pub(super) fn receive_segment(&mut self, from: SocketPeer, mut segment: Message) {
+        if let Message::Delivery(Streams(streams::Message::Part { origin, number, part, .. })) =
+            &mut segment
+            && !self.is_copied_at_once(*origin, *number)
+        {
+            self.transport.detach(part);
+        }
         let inbound = &mut self.services.broadcast.inbound;
         if let Some(segment) = inbound.admit(&mut self.metrics, from, segment) {
             self.pass_segment(from, segment);
         }
+    }
+
+    /// Whether a segment goes straight into a store that copies it. A further copy would need its
+    /// own allocation, which takes a tenth of a busy node's time.
+    fn is_copied_at_once(&self, origin: SocketPeer, number: u64) -> bool {
+        let Some(stream) = self.view.streams().stream(origin) else { return false };
+        self.services.broadcast.inbound.admits_at_once()
+            && number == stream.next
+            && stream.parts().copies_next()
     }
 
     /// Begins a new turn of the event loop. Each turn delivers only a limited number of broadcasts,

@@ -104,6 +104,34 @@ fn transfer(is_encrypted: bool, length: usize, fates: &[Fate], receive: Receive)
     transcript
 }
 
+#[test]
+fn a_long_stream_is_received_with_fewer_allocations_than_segments() {
+    const SEGMENTS: usize = 3000;
+    let mut nodes = joined(2, &Config::default());
+    nodes.wait(10_000 * MS);
+    let Network { endpoints: mut all, mut now, .. } = nodes;
+    for _ in 0..SEGMENTS {
+        all[0].broadcast(now, vec![7; 1000]).expect("the store has capacity");
+    }
+    let mut allocated = [0; 2];
+    let mut delivered = 0;
+    for _ in 0..500 {
+        now += MS;
+        for (from, to) in [(0, 1), (1, 0)] {
+            all[from].handle_timeout(now);
+            while let Some(transmit) = all[from].poll_transmit(64) {
+                let mut batch = Vec::from_iter(transmit.datagrams().map(<[u8]>::to_vec));
+                let receive = || together(&mut all[to], now, address(from), &mut batch);
+                allocated[to] += allocations(receive).0;
+            }
+        }
+        let events = iter::from_fn(|| all[1].poll_event());
+        delivered += events.filter(|it| matches!(it, Event::Message { .. })).count();
+    }
+    assert_eq!(delivered, SEGMENTS);
+    assert!(allocated[1] < SEGMENTS, "{allocated:?}");
+}
+
 fn fate() -> impl Strategy<Value = Fate> {
     prop_oneof![
         60 => Just(Fate::Arrives),

@@ -56,3 +56,17 @@ fn segments_share_buffers_only_while_the_queue_is_long() {
         assert!(parts.iter().all(|it| *it == part(it.sequence)));
     }
 }
+
+#[test]
+fn a_promised_copy_is_made_although_segments_are_evicted_first() {
+    let datagram = Bytes::from(vec![7; 1000]);
+    let part = || Part { sequence: 0, key: None, content: Content::Messages(datagram.clone()) };
+    let mut parts = Parts::default();
+    while !parts.copies_next() {
+        parts.push(part());
+    }
+    (0..2).for_each(|_| parts.drop_oldest());
+    parts.push(part());
+    let latest = parts.iter().next_back().expect("the queue is long");
+    assert_ne!(latest.bytes().as_ptr(), datagram.as_ptr());
+}

@@ -64,6 +64,17 @@ fn parts_sent(effects: &Effects) -> Vec<(Vec<u32>, u64)> {
 }
 
 #[test]
+fn a_message_of_a_long_stream_does_not_keep_its_datagram_alive() {
+    let mut process = process(Settings { store: 1000, ..small() });
+    (0..500).for_each(|number| drop(process.receive(1, part(2, number))));
+    let datagram = Bytes::from(vec![1, 0, 7]);
+    let part = Part { sequence: 500, key: None, content: Content::Messages(datagram.clone()) };
+    let effects = process.receive(1, Message::Part { origin: 2, number: 500, silence: 0, part });
+    assert!(matches!(notices(&effects)[..], [Notice::Delivered(_)]));
+    assert!(datagram.is_unique());
+}
+
+#[test]
 fn the_first_message_is_sent_at_once_and_further_ones_share_a_part() {
     let mut process = process(small());
     let effects = broadcast(&mut process, "a");

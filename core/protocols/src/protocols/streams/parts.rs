@@ -76,9 +76,16 @@ impl Parts {
         self.blocks.iter().flatten()
     }
 
+    /// Whether the queue will copy its next segment, if that has at most the default size. This stays
+    /// true if some segments are evicted first.
+    #[must_use]
+    pub fn copies_next(&self) -> bool {
+        self.len >= LONG && self.slab.is_some()
+    }
+
     /// Appends a segment.
     pub fn push(&mut self, mut segment: Part) {
-        if self.len >= LONG && segment.bytes().len() <= SLAB / 8 {
+        if (self.len >= LONG || self.slab.is_some()) && segment.bytes().len() <= SLAB / 8 {
             segment.detach(|bytes| copy_into(self.slab.get_or_insert_default(), SLAB, bytes));
         }
         self.len += 1;

@@ -32,6 +32,11 @@ impl Inbound {
         self.waiting.len() >= CAPACITY / 2
     }
 
+    /// Whether the next segment can be handled without waiting.
+    pub(crate) fn admits_at_once(&self) -> bool {
+        self.is_empty() && self.delivered < TURN
+    }
+
     /// Returns the segment if it can be handled now. Otherwise queues it, or discards it if the
     /// queue is full.
     pub(crate) fn admit(
@@ -40,7 +45,7 @@ impl Inbound {
         from: SocketPeer,
         segment: Message,
     ) -> Option<Message> {
-        if self.is_empty() && self.delivered < TURN {
+        if self.admits_at_once() {
             return Some(segment);
         } else if self.waiting.len() < CAPACITY {
             self.waiting.push_back((from, segment));
