@@ -48,7 +48,6 @@ pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
 pub(crate) const MAX_AGES: usize = 32;
 
 #[derive(Clone, PartialEq, Debug)]
-#[expect(clippy::large_enum_variant, reason = "a box would allocate for each message")]
 pub(crate) enum Frame {
     Machine(Message<SocketPeer>),
     Extension(Extension),

@@ -48,7 +48,7 @@ fn news<P: Peer>(members: impl IntoIterator<Item = P>) -> Message<P> {
 fn ping<P: Peer>() -> Message<P> {
     let ping = rumormill_protocols::protocols::neighbor_management::Message::Ping;
     let ping = partial_view::Message::Overlay(overlay::Message::Neighbors(ping));
-    Message::Neighbors(provider::Message::Overlay(ping))
+    Message::Neighbors(provider::Message::Overlay(ping.into()))
 }
 
 #[test]
@@ -130,4 +130,10 @@ fn messages_of_both_providers_survive_the_wire() {
         let decoded = decode_frame::<Message<u32>>(&header.label, &Bytes::from(frame));
         assert_eq!(decoded, Ok((header, message)));
     }
+}
+
+/// A node moves each broadcast segment many times, as a message of the whole stack.
+#[test]
+fn no_layer_makes_the_messages_large() {
+    assert!(size_of::<Message<SocketPeer>>() <= 128);
 }

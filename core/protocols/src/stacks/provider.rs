@@ -12,6 +12,7 @@
 //! members of a cluster need the same provider. If a node receives a message from a different
 //! provider, it tells the sender. Both nodes then report the mismatch to their applications.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use rumormill_contract::wire::{Malformed, Reader, Wire, Writer};
@@ -42,8 +43,9 @@ pub enum Provider<P: Peer> {
 pub enum Message<P: Peer> {
     /// A message of the member list.
     List(membership::Message<P>),
-    /// A message of the overlay.
-    Overlay(partial_view::Message<P>),
+    /// A message of the overlay. Without the box, a shuffle's entries would make every message of
+    /// a node four times as large, and each broadcast segment is moved many times.
+    Overlay(Box<partial_view::Message<P>>),
     /// Tells the receiver that its message was ignored, because the sender runs another provider.
     OtherProvider,
 }
@@ -112,7 +114,7 @@ impl<P: Peer> Wire for Message<P> {
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         match frame.byte()? {
             LIST => Ok(Self::List(Wire::decode(frame)?)),
-            OVERLAY => Ok(Self::Overlay(Wire::decode(frame)?)),
+            OVERLAY => Ok(Self::Overlay(Box::new(Wire::decode(frame)?))),
             OTHER_PROVIDER => Ok(Self::OtherProvider),
             tag => Err(Malformed::UnknownKind { tag }),
         }
@@ -136,7 +138,8 @@ fn overlay<P: Peer>(
         partial_view::Notice::AtMost(size) => Route::Application(Notice::Size(size)),
         other => Route::Application(Notice::Overlay(other)),
     };
-    let wiring = Wiring { message: Message::Overlay, timer: Timer::Overlay, route };
+    let message = |message| Message::Overlay(Box::new(message));
+    let wiring = Wiring { message, timer: Timer::Overlay, route };
     context.layer(&mut Pending::new(), wiring, act);
 }
 
@@ -185,7 +188,7 @@ impl<P: Peer> Protocol<P> for Provider<P> {
                 list(context, |context| it.on_message(context, from, message));
             }
             (Self::Overlay(it), Message::Overlay(message)) => {
-                overlay(context, |context| it.on_message(context, from, message));
+                overlay(context, |context| it.on_message(context, from, *message));
             }
             (Self::Guest(it), Message::List(message)) => {
                 client(context, |context| it.on_message(context, from, message));

@@ -448,7 +448,7 @@ mod tests {
         let header = Header { label, from: Epoch::LAST, to: Epoch::LAST };
         let shuffle = partial_view::Message::Overlay(overlay::Message::Shuffle(shuffle));
         let mut frame = Vec::new();
-        let message = Message::Neighbors(provider::Message::Overlay(shuffle));
+        let message = Message::Neighbors(provider::Message::Overlay(shuffle.into()));
         encode_frame(&header, &message, &mut frame);
         frame.len()
     }
