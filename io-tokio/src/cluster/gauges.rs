@@ -33,6 +33,7 @@ use futures_core::Stream;
 pub use rumormill_core::cluster::gauges::*;
 use tokio::time::Instant;
 
+use super::lines::Line;
 use super::shared::TIMEOUT;
 use super::waiters::BoxFuture;
 use super::{Cluster, Recipients, ServiceError};
@@ -151,8 +152,9 @@ impl PendingStats {
         &self,
     ) -> Result<impl Future<Output = Result<Stats, ServiceError>>, ServiceError> {
         let Self { cluster: Cluster { shared, .. }, name, of, by, timeout } = self;
+        let line = Some(Line::Stats(of.clone()));
         let starting =
-            shared.retry_within(None, *timeout, ServiceError::is_transient, |state, now, left| {
+            shared.retry_within(line, *timeout, ServiceError::is_transient, |state, now, left| {
                 let id = state.endpoint.collect_stats(now, name, of, by.as_deref(), left)?;
                 Ok(state.waiters.collections.add(id))
             });

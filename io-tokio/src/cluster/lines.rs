@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::cluster::Requirement;
+use rumormill_core::cluster::topics::Overflow;
+use rumormill_core::cluster::{Recipients, Requirement};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Calls that are blocked and unblocked together. Each requirement has its own line, so that calls which
@@ -16,21 +17,24 @@ pub(super) enum Line {
     Sends(Requirement),
     Writes,
     ConfirmedWrites(Requirement),
+    /// A slow subscriber blocks only its topics, and only the publishers that wait for it.
+    ConfirmedPublications(String, Overflow, Requirement),
+    Stats(Recipients),
 }
 
 impl Line {
     /// Calls that differ only in their timeouts share a line.
-    pub(super) fn of(kind: fn(Requirement) -> Self, requirement: &Requirement) -> Self {
+    pub(super) fn of(kind: impl FnOnce(Requirement) -> Self, requirement: &Requirement) -> Self {
         let mut untimed = requirement.clone();
         untimed.timeout = Duration::ZERO;
         kind(untimed)
     }
 
-    /// The number of calls at the front. Messages keep their order, and writes go in batches.
+    /// The number of calls at the front. Messages keep their order, and other calls go in batches.
     fn front(&self) -> usize {
         match self {
             Self::Sends(_) => 1,
-            Self::Writes | Self::ConfirmedWrites(_) => 64,
+            _ => 64,
         }
     }
 }

@@ -29,6 +29,7 @@ mod queries;
 #[cfg(unix)]
 mod recovery;
 mod retention;
+mod round_trips;
 mod scheduler;
 mod seeds;
 mod sending;

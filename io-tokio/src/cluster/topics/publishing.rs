@@ -9,6 +9,7 @@ use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
+use crate::cluster::lines::Line;
 use crate::cluster::requirement::requirement_setters;
 use crate::cluster::shared::Shared;
 use crate::cluster::waiters::{BoxFuture, unreported};
@@ -90,8 +91,9 @@ impl ConfirmedPublish {
     #[doc(hidden)]
     pub async fn start(&self) -> Result<impl Future<Output = Outcome<SocketPeer>>, ServiceError> {
         let Self { publish: Publish { cluster, topic, payload, overflow }, requirement } = self;
+        let line = |untimed| Line::ConfirmedPublications(topic.clone(), *overflow, untimed);
         let publishing = cluster.shared.confirm(
-            None,
+            Some(Line::of(line, requirement)),
             requirement.clone(),
             ServiceError::is_transient,
             |state, now, requirement| {
