@@ -8,12 +8,14 @@ mod arrivals;
 mod identity;
 mod machines;
 mod relay;
+mod size;
 mod station;
 
 pub use arrivals::Arrivals;
 pub use identity::Identity;
 pub use machines::{bare, gossip};
 pub use relay::{Input, Relay};
+pub use size::{SIZES, Size};
 pub use station::{Station, Tally};
 
 /// The number of neighbours of a node.
