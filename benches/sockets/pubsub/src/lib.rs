@@ -2,6 +2,7 @@
 //!
 //! This crate does not depend on rumormill, so a change there does not compile the peers' generic code again.
 
+mod calls;
 mod certificates;
 mod counter;
 #[cfg(feature = "nats")]
@@ -19,6 +20,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use tokio::runtime::Runtime;
 
+pub use self::calls::{Call, Operation};
 pub use self::certificates::Certificates;
 pub use self::counter::Counter;
 pub use self::round_trip::Laps;
@@ -54,6 +56,11 @@ pub trait Group: Sized {
 
     /// Lets the second node send requests to the first.
     async fn caller(&self) -> Result<Self::Caller>;
+
+    /// Makes the nodes serve a call of the first node. `None` if the implementation has no such call.
+    async fn serve(&self, _call: Call) -> Result<Option<Operation>> {
+        Ok(None)
+    }
 
     /// The process of a server, whose processor time counts too.
     fn server(&self) -> Option<u32> {
@@ -114,6 +121,8 @@ pub struct Contestant {
     pub round_trip: fn(Duration) -> Result<Duration>,
     /// Measures requests per second, given the numbers of nodes and of concurrent callers.
     pub requests: fn(usize, usize, Duration) -> Result<f64>,
+    /// Likewise for any call. `None` if the implementation has no such call.
+    pub calls: fn(Call, usize, usize, Duration) -> Result<Option<f64>>,
 }
 
 impl Contestant {
@@ -126,6 +135,9 @@ impl Contestant {
             round_trip: |duration| Runtime::new()?.block_on(round_trip::measure::<G>(duration)),
             requests: |nodes, callers, duration| {
                 Runtime::new()?.block_on(requests::measure::<G>(nodes, callers, duration))
+            },
+            calls: |call, nodes, callers, duration| {
+                Runtime::new()?.block_on(calls::measure::<G>(call, nodes, callers, duration))
             },
         }
     }

@@ -6,24 +6,35 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
+use async_nats::jetstream::stream::StorageType;
+use async_nats::jetstream::{self, stream};
 use async_nats::{Client, Message, Subject};
 use bytes::Bytes;
 use futures_util::StreamExt;
+use tempfile::TempDir;
 
-use crate::{Caller, Contestant, Counter, Group, Laps, Publisher, free_address};
+use crate::{Call, Caller, Contestant, Counter, Group, Laps, Operation, Publisher, free_address};
 
 pub static NATS: Contestant = Contestant::new::<Nats>("nats");
 
-struct Server(Child);
+struct Server {
+    process: Child,
+    /// JetStream needs a directory, even for streams in memory.
+    _store: TempDir,
+}
 
 impl Server {
     fn start(address: SocketAddr) -> Result<Self> {
+        let store = TempDir::new()?;
         let process = Command::new("nats-server")
             .args(["--addr", &address.ip().to_string(), "--port", &address.port().to_string()])
+            .args(["--jetstream", "--store_dir"])
+            .arg(store.path())
             .stderr(Stdio::piped())
             .spawn();
-        let mut server = Self(process.context("cannot run nats-server; is it on the PATH?")?);
-        let mut log = BufReader::new(server.0.stderr.as_mut().expect("it is piped"));
+        let process = process.context("cannot run nats-server; is it on the PATH?")?;
+        let mut server = Self { process, _store: store };
+        let mut log = BufReader::new(server.process.stderr.as_mut().expect("it is piped"));
         let mut text = String::new();
         while !text.contains("Server is ready") {
             if log.read_line(&mut text)? == 0 {
@@ -36,7 +47,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        _ = self.0.kill().and_then(|()| self.0.wait());
+        _ = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 
@@ -106,8 +117,45 @@ impl Group for Nats {
         self.publisher(1, "echo").await
     }
 
+    /// JetStream has one replica, in memory. So only the server confirms a write or a publication.
+    async fn serve(&self, call: Call) -> Result<Option<Operation>> {
+        let jetstream = jetstream::new(self.clients[0].clone());
+        let storage = StorageType::Memory;
+        Ok(Some(match call {
+            Call::ConfirmedSend | Call::Request => {
+                self.respond().await?;
+                Operation::new(Arc::new(self.caller().await?), async |caller, _, payload| {
+                    caller.call(payload).await.map(drop)
+                })
+            }
+            Call::Put | Call::ConfirmedPut => {
+                // `create_key_value` cannot read the account of a server before 2.10, as in Debian 12.
+                let config = stream::Config {
+                    name: "KV_map".into(),
+                    subjects: vec!["$KV.map.>".into()],
+                    max_messages_per_subject: 1,
+                    storage,
+                    ..Default::default()
+                };
+                jetstream.create_stream(config).await?;
+                let store = Arc::new(jetstream.get_key_value("map").await?);
+                Operation::new(store, async |store, key, payload| {
+                    Ok(store.put(key, payload).await.map(drop)?)
+                })
+            }
+            Call::ConfirmedPublish => {
+                let config = stream::Config { name: "topic".into(), storage, ..Default::default() };
+                jetstream.create_stream(config).await?;
+                Operation::new(Arc::new(jetstream), async |jetstream, _, payload| {
+                    Ok(jetstream.publish("topic", payload).await?.await.map(drop)?)
+                })
+            }
+            Call::Query | Call::Stats | Call::Shard => return Ok(None),
+        }))
+    }
+
     fn server(&self) -> Option<u32> {
-        Some(self.server.0.id())
+        Some(self.server.process.id())
     }
 }
 

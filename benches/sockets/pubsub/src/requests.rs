@@ -19,13 +19,18 @@ pub(crate) async fn measure<G: Group>(
     for _ in 0..callers {
         all.push(group.caller().await?);
     }
+    let rate = rate(all, duration).await?;
+    group.close().await?;
+    Ok(rate)
+}
+
+/// Runs each caller in a task, and returns their calls a second.
+pub(crate) async fn rate(all: Vec<impl Caller>, duration: Duration) -> Result<f64> {
     sleep(SETTLING).await;
     let start = Instant::now();
     let tasks = JoinSet::from_iter(all.into_iter().map(|it| call_until(it, start + duration)));
     let replies: u32 = tasks.join_all().await.into_iter().sum::<Result<_>>()?;
-    let rate = f64::from(replies) / start.elapsed().as_secs_f64();
-    group.close().await?;
-    Ok(rate)
+    Ok(f64::from(replies) / start.elapsed().as_secs_f64())
 }
 
 async fn call_until(caller: impl Caller, end: Instant) -> Result<u32> {

@@ -1,11 +1,12 @@
 //! Topics and broadcast beside Zenoh and NATS. The README has the method.
 
 mod broadcast;
+mod calls;
 mod options;
 mod rumormill;
 
 use anyhow::{Context, Result};
-use pubsub::{Contestant, Load};
+use pubsub::{Call, Contestant, Load};
 use sockets::{median, median_round};
 
 use self::options::{Measurement, Options};
@@ -26,12 +27,16 @@ static PEERS: &[&Contestant] = &[
     &pubsub::nats::NATS,
 ];
 
+/// The number of concurrent callers in the table of calls.
+const MANY: usize = 64;
+
 fn main() -> Result<()> {
     let options = Options::parse()?;
     options.measurements.iter().try_for_each(|measurement| match measurement {
         Measurement::Throughput => throughput(&options),
         Measurement::RoundTrip => round_trip(&options),
         Measurement::Requests => requests(&options),
+        Measurement::Calls => options.nodes.iter().try_for_each(|nodes| calls(&options, *nodes)),
     })
 }
 
@@ -79,6 +84,30 @@ fn requests(options: &Options) -> Result<()> {
     Ok(())
 }
 
+fn calls(options: &Options, nodes: usize) -> Result<()> {
+    let names = names(options);
+    print_header(&format!(
+        "call, {nodes} nodes | µs for one: {names} | best / ours | calls/s, {MANY} at once: {names} | ours / best"
+    ));
+    for (call, name) in Call::ALL {
+        let rates = |callers| {
+            let rounds =
+                Rounds::run(options, |it| (it.calls)(call, nodes, callers, options.duration));
+            rounds.map(|it| it.typical(|rate| rate.unwrap_or(f64::NAN), f64::max))
+        };
+        let one = rates(1)?;
+        let many = rates(MANY)?;
+        println!(
+            "| {name} | {} | {} | {} | {} |",
+            one.medians(|rate| 1e6 / rate, 0),
+            cell(one.ours_to_best(f64::max)),
+            many.medians(|rate| *rate, 0),
+            cell(many.ours_to_best(f64::max)),
+        );
+    }
+    Ok(())
+}
+
 fn round_trip(options: &Options) -> Result<()> {
     print_header(&format!("round trip in µs: {} | ours / best", names(options)));
     let rounds =
@@ -96,7 +125,7 @@ fn print_header(columns: &str) {
     println!("\n| {columns} |\n|{}", "---|".repeat(columns.split('|').count()));
 }
 
-/// The name of each contestant, and its result in each round.
+/// The name of each contestant, and its result in each round. A figure that a contestant lacks is NaN.
 struct Rounds<T>(Vec<(&'static str, Vec<T>)>);
 
 impl<T> Rounds<T> {
@@ -112,7 +141,8 @@ impl<T> Rounds<T> {
 
     fn medians(&self, figure: fn(&T) -> f64, decimals: usize) -> String {
         let medians = self.0.iter().map(|(_, results)| median(results.iter().map(figure)));
-        medians.map(|it| format!("{it:.decimals$}")).collect::<Vec<_>>().join(" | ")
+        let text = |it: f64| if it.is_nan() { "-".into() } else { format!("{it:.decimals$}") };
+        medians.map(text).collect::<Vec<_>>().join(" | ")
     }
 
     /// Keeps only the round in which our figure has its median ratio to the best peer's. If several of [`OURS`]
@@ -138,7 +168,8 @@ impl<T> Rounds<T> {
 /// The ratios within a single round.
 impl Rounds<f64> {
     fn figure_of(&self, contestant: &Contestant) -> Option<f64> {
-        self.0.iter().find(|(name, _)| *name == contestant.name).map(|(_, figures)| figures[0])
+        let (_, figures) = self.0.iter().find(|(name, _)| *name == contestant.name)?;
+        Some(figures[0]).filter(|it| !it.is_nan())
     }
 
     fn ours_to_best(&self, best: fn(f64, f64) -> f64) -> Option<f64> {

@@ -26,6 +26,7 @@ pub enum Measurement {
     Throughput,
     RoundTrip,
     Requests,
+    Calls,
 }
 
 #[derive(Default)]
@@ -129,6 +130,7 @@ fn measurement(name: &str) -> Result<Measurement> {
         "throughput" => Ok(Measurement::Throughput),
         "round-trip" => Ok(Measurement::RoundTrip),
         "requests" => Ok(Measurement::Requests),
-        _ => bail!("expected throughput, round-trip or requests"),
+        "calls" => Ok(Measurement::Calls),
+        _ => bail!("expected throughput, round-trip, requests or calls"),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
-use pubsub::{Caller, Certificates, Contestant, Counter, Group, Laps, Publisher};
+use pubsub::{Call, Caller, Certificates, Contestant, Counter, Group, Laps, Operation, Publisher};
 use rumormill::SocketPeer;
 use rumormill::cluster::tls::{Tls, TlsConfig};
 use rumormill::cluster::topics::Delivery;
@@ -89,12 +89,17 @@ impl<const MODE: u8> Group for Rumormill<MODE> {
     async fn caller(&self) -> Result<Asker> {
         Ok(Asker { node: self.0[1].clone(), to: self.0[0].id() })
     }
+
+    async fn serve(&self, call: Call) -> Result<Option<Operation>> {
+        crate::calls::serve(&self.0, call).await.map(Some)
+    }
 }
 
 /// Starts a cluster of `count` nodes.
 pub async fn join(builder: ClusterBuilder, count: usize) -> Result<Vec<Cluster>> {
-    let first = builder.clone().join().await?;
-    let joining = (1..count).map(|_| builder.clone().seed(first.address()).join());
+    let named = |number| builder.clone().name(format!("n{number}"));
+    let first = named(0).join().await?;
+    let joining = (1..count).map(|number| named(number).seed(first.address()).join());
     let others = JoinSet::from_iter(joining).join_all().await;
     Ok([Ok(first)].into_iter().chain(others).collect::<Result<_, _>>()?)
 }
