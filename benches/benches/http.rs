@@ -8,6 +8,7 @@ mod loopback;
 mod timing;
 
 use std::cell::LazyCell;
+use std::mem;
 use std::net::SocketAddr;
 
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -89,20 +90,20 @@ fn serve(size: Size) -> (Loopback, SocketAddr) {
     (loopback, server.expect("a port is free").address())
 }
 
+/// Lets each client make its requests in a task, and returns the clients.
 async fn repeat(
-    address: SocketAddr,
-    (method, path): (&'static Method, &'static str),
-    callers: u64,
+    clients: Vec<Client>,
+    method: &'static Method,
+    path: &'static str,
     times: u64,
-) -> Result {
-    let caller = || async move {
-        let mut client = Client::connect(address).await?;
+) -> Result<Vec<Client>> {
+    let tasks = clients.into_iter().map(|mut client| async move {
         for _ in 0..times {
             client.request(method, path).await?;
         }
-        Ok(())
-    };
-    JoinSet::from_iter((0..callers).map(|_| caller())).join_all().await.into_iter().collect()
+        Ok(client)
+    });
+    JoinSet::from_iter(tasks).join_all().await.into_iter().collect()
 }
 
 fn http(criterion: &mut Criterion) {
@@ -111,10 +112,14 @@ fn http(criterion: &mut Criterion) {
         let server = LazyCell::new(|| serve(size));
         for (call, method, path) in &CALLS {
             for callers in CALLERS {
+                let mut clients = Vec::new();
                 time(criterion, &name, call, callers, |times| {
                     let (Loopback { runtime, .. }, address) = &*server;
-                    let requests = repeat(*address, (method, path), callers, times);
-                    runtime.block_on(requests).expect("the requests succeed");
+                    let connect =
+                        || runtime.block_on(Client::connect(*address)).expect("it listens");
+                    clients.resize_with(callers as usize, connect);
+                    let requests = repeat(mem::take(&mut clients), method, path, times);
+                    clients = runtime.block_on(requests).expect("the requests succeed");
                 });
             }
         }
