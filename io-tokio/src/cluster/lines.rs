@@ -18,6 +18,7 @@ pub(super) enum Line {
     Writes,
     ConfirmedWrites(Requirement),
     /// A slow subscriber blocks only its topics, and only the publishers that wait for it.
+    Publications(String, Overflow),
     ConfirmedPublications(String, Overflow, Requirement),
     Stats(Recipients),
 }

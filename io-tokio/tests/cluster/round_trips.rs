@@ -162,6 +162,10 @@ async fn blocked_publications_and_statistics_sleep_until_their_turn() -> Result 
     let few_slots = config(|it| it.limits.confirmations = 100);
     let group = Group::start(node(&network()).config(few_slots), 3, SHARDS).await?;
     let publish = || {
+        let publishing = group.caller().publish(NAME, vec![0; 10_000]);
+        async { assert!(publishing.await.is_ok()) }
+    };
+    let confirm = || {
         let publishing = group.caller().publish(NAME, "").confirmed_by(All);
         async { assert!(matches!(publishing.await, Ok(Outcome::Met(_)))) }
     };
@@ -169,7 +173,11 @@ async fn blocked_publications_and_statistics_sleep_until_their_turn() -> Result 
         let collecting = group.caller().stats(NAME);
         async { assert!(collecting.await.is_ok()) }
     };
-    let polls = [polls_per_call(3000, publish).await, polls_per_call(12_000, collect).await];
+    let polls = [
+        polls_per_call(2000, publish).await,
+        polls_per_call(3000, confirm).await,
+        polls_per_call(12_000, collect).await,
+    ];
     assert!(polls.iter().all(|polls| *polls < 5), "{polls:?}");
     Ok(())
 }

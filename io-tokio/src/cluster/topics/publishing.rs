@@ -121,12 +121,19 @@ impl IntoFuture for Publish {
             // A loop of publications must not starve the node's task on a single-threaded runtime.
             coop::consume_budget().await;
             let Self { cluster, topic, payload, overflow } = self;
+            let mut place = None;
             loop {
-                match try_publish(&cluster.shared, &topic, &payload, overflow) {
+                let unblocked = match try_publish(&cluster.shared, &topic, &payload, overflow) {
                     Ok(members) => return Ok(members),
-                    Err(Some(unblocked)) => unblocked.await,
+                    Err(Some(unblocked)) => unblocked,
                     Err(None) => break,
+                };
+                if place.is_none() {
+                    let line = Line::Publications(topic.clone(), overflow);
+                    let entering = Box::pin(cluster.shared.lock().waiters.lines.enter(line));
+                    place = Some(entering.await);
                 }
+                unblocked.await;
             }
             let publishing =
                 cluster.shared.retry(None, ServiceError::is_transient, |state, now| {
