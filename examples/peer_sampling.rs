@@ -1,7 +1,7 @@
 //! Checks a peer-sampling protocol for bounded degree, mends it, measures it, and runs it on sockets.
 //!
 //! Run it with `cargo run --release --example peer_sampling`. It writes one file into the current directory.
-//! `docs/check/sampling.md` explains it.
+//! `docs/check/overlays.md` explains it.
 
 use std::{error::Error, fs, time::Duration};
 
