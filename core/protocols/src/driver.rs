@@ -47,6 +47,10 @@ pub use transmit::{SendFailure, Transmit};
 /// and [`poll_notice`](Self::poll_notice) until they return `None`, and wait no longer than until
 /// [`poll_timeout`](Self::poll_timeout). `now` is the time of a monotonic clock, from any origin.
 ///
+/// A timer that is armed at the start fires after a uniform fraction of its delay, so that nodes do not act in step. A
+/// timer that its own handler sets again does not drift; missed periods are skipped and counted. The driver accepts
+/// frames only from addresses that have completed the handshake.
+///
 /// The driver is deterministic: the same settings, secret and calls produce the same datagrams.
 pub struct Driver<X: Protocol<SocketPeer>> {
     node: Node<SocketPeer, X>,

@@ -228,6 +228,21 @@ impl EndpointBuilder {
     /// overwrite it afterwards: anyone who has both the entropy and the cluster key can decrypt all
     /// sessions of this run.
     ///
+    /// # A reused epoch
+    /// The other members take the node's new messages for duplicates. The node detects this when a
+    /// member reports more of its broadcasts or publications than this run has sent. It then
+    /// [warns](super::Warning::EpochReused), stays not ready, and refuses broadcasts, publications,
+    /// queries, calls and writes. Leave, and restart it with a greater epoch.
+    ///
+    /// Do not rely on that detection. Messages can be lost without a warning if the earlier run
+    /// neither broadcast nor published, or if the members have forgotten its messages. That can also
+    /// happen if the new run has sent as much as the earlier one before a member reports it.
+    ///
+    /// # Reused entropy
+    /// Two nodes with equal entropy cannot complete a handshake with each other. The node cannot
+    /// detect the entropy of an earlier run. Such entropy breaks the encryption, and together with a
+    /// reused epoch it also loses writes to the map.
+    ///
     /// # Errors
     /// If a setting or an address is invalid.
     pub fn start(

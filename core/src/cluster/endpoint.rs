@@ -82,6 +82,18 @@ use crate::transport::path::PathStats;
 /// | [gauges](#gauges) | [`set_gauge`](Self::set_gauge), [`collect_stats`](Self::collect_stats) |
 /// | [placement](#placement) | [`serve_shards`](Self::serve_shards), [`call_shard`](Self::call_shard) |
 ///
+/// # Time
+///
+/// If `now` goes back, the node's timers stand still until `now` has caught up. Meanwhile the node
+/// detects no failures, and its timeouts do not expire. While `now` is over a second behind, the
+/// node warns, and [`freshness`](Self::freshness) fails. One call with a time far in the future has
+/// the same effect. Even `leave` then misses its deadline, so [`abort`](Self::abort) the node, and
+/// start a new one.
+///
+/// The node cannot detect a clock that merely stops or runs slowly; see
+/// [`set_system_time`](Self::set_system_time). It also does not warn if you never call
+/// `handle_timeout`. With fewer than 20 iterations of the loop in a second, its throughput falls.
+///
 /// # Example
 ///
 /// ```

@@ -23,7 +23,10 @@ use crate::system::random;
 /// `machine`, which builds the state machine. One task then runs the socket and the state machine.
 ///
 /// If the request queue is full, callers wait. If the notice queue is full, further notices
-/// are dropped and counted.
+/// are dropped and counted, even if they deliver a message that the protocol has acknowledged.
+///
+/// A node on a wildcard address sends from its advertised address, if the host has that address. A received payload
+/// keeps its receive buffer alive, which has at least 1,200 bytes.
 ///
 /// A node that other hosts can reach needs [`Bound::with_keys`], or [`Config::insecure`]. `docs/embed/README.md` has
 /// an example with keys.

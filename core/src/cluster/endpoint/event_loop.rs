@@ -23,7 +23,7 @@ impl Endpoint {
     }
 
     /// The next datagram to send. Set `max_datagrams` to 1, unless the socket has segmentation
-    /// offload.
+    /// offload. With a greater number, the contents can be several datagrams.
     pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
         if !self.is_closed() {
             let (services, cx) = &mut self.parts();
@@ -59,7 +59,8 @@ impl Endpoint {
     /// Processes a datagram, which is decrypted in place. An invalid one is counted and dropped.
     ///
     /// Receive into a buffer of 64 KiB. With [MTU discovery](crate::cluster::Config::mtu_discovery),
-    /// datagrams can be longer than `max_datagram`.
+    /// datagrams can be longer than `max_datagram`. A shorter buffer truncates them, and the nodes
+    /// then warn of failed authentication or of lost large datagrams.
     pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
         self.handle_datagrams(now, source, &mut iter::once(datagram), &mut drop);
     }
@@ -135,7 +136,7 @@ impl Endpoint {
         self.transport.datagrams.receive_failed();
     }
 
-    /// Sets the wall-clock time that corresponds to `now`.
+    /// Sets the wall-clock time that corresponds to `now`. That time may go back.
     ///
     /// This call is optional. Without it, the node estimates the wall-clock time as its epoch (its
     /// start time) plus the elapsed monotonic time. The monotonic clock may stop while the host is

@@ -23,6 +23,16 @@ use crate::cluster::topics::{Delivery, SubscriptionId};
 ///
 /// A query, a job, a commit and [`Event::StoreKeys`] each demand an answer. If that answer is missing
 /// after ten seconds, the node warns. A query with a longer timeout gets that time.
+///
+/// | output | until it is answered |
+/// |---|---|
+/// | `Commit` | Nothing more is stored. The next commit covers all changes made meanwhile. |
+/// | `Job` | The shard serves no call, and cannot move. |
+/// | `Query` | The asker waits, and then times out. |
+/// | `ProtocolCommit` | The durable protocols pause, and the node is not ready. |
+/// | `Event::StoreKeys` | The rotation cannot retire the old key. |
+/// | `Notices` | Notices queue, and are then dropped, which `poll_notice` reports. |
+/// | `Answer` | The call keeps its slot, so later calls can be refused. |
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output {

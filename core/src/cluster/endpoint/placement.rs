@@ -51,6 +51,12 @@ impl Endpoint {
 
     /// Makes this node a participant of a placement. From now on, it gets [jobs](crate::cluster::Output::Job).
     ///
+    /// After a restart of the whole cluster, any member may get the `Start(None)` for a shard. So
+    /// store the states of a [last holder](crate::cluster::placement::Job::is_last_holder) where all
+    /// members can read them. If you have only local disks, start the last holder first, without
+    /// seeds and with `min_members(1)`. Start the other members only after it has had a `Start` job
+    /// for every shard.
+    ///
     /// # Errors
     /// If the options are invalid or differ from those of the other participants, or the node cannot take part.
     pub fn serve_shards(
