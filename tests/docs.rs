@@ -1,4 +1,5 @@
-//! The Markdown pages: their links lead somewhere, and their Rust blocks are doctests.
+//! The Markdown pages: their links lead somewhere, their Rust blocks are doctests, and the guides
+//! stay short.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -184,17 +185,44 @@ fn shell_commands_have_no_comments() {
     );
 }
 
+/// A folder's index is its `README.md`, which belongs in the index of the folder above.
 #[test]
 fn every_page_of_the_manual_is_in_its_index() {
-    for folder in [root().join("docs")] {
+    let mut unlisted = Vec::new();
+    for page in files(&root().join("docs")).into_iter().filter(|path| is_page(path)) {
+        let levels = if page.ends_with("README.md") { 2 } else { 1 };
+        let folder = page.ancestors().nth(levels).expect("a folder");
         let index = folder.join("README.md");
-        let links = Page::read(&index).links;
-        let is_beside_index = |path: &PathBuf| path.parent() == Some(&folder) && *path != index;
-        for page in files(&folder).into_iter().filter(|it| is_page(it) && is_beside_index(it)) {
-            let is_listed = links.iter().any(|link| folder.join(link) == page);
-            assert!(is_listed, "add {} to {}", page.display(), index.display());
+        let is_listed =
+            index.exists() && Page::read(&index).links.iter().any(|link| folder.join(link) == page);
+        if !is_listed {
+            unlisted.push(format!("add {} to {}", page.display(), index.display()));
         }
     }
+    assert!(unlisted.is_empty(), "{unlisted:#?}");
+}
+
+/// Words are counted as by `wc -w`, so code and the bars of tables count, too.
+#[test]
+fn the_readme_and_the_paths_keep_their_word_limits() {
+    let limits = [
+        ("README.md", 1_100),
+        ("docs/check", 14_000),
+        ("docs/embed", 4_000),
+        ("docs/service", 10_000),
+        ("docs/agent", 10_000),
+    ];
+    let count = |page| fs::read_to_string(page).expect("a page").split_whitespace().count();
+    let mut too_long = Vec::new();
+    for (name, limit) in limits {
+        let path = root().join(name);
+        let paths = if path.is_dir() { files(&path) } else { vec![path] };
+        let words: usize = paths.into_iter().filter(|path| is_page(path)).map(count).sum();
+        if words > limit {
+            too_long.push(format!("{name} has {words} words, and may have {limit}"));
+        }
+    }
+    assert!(too_long.is_empty(), "see CONTRIBUTING.md#documentation: {too_long:#?}");
 }
 
 #[test]
@@ -227,28 +255,4 @@ fn every_benchmark_is_in_its_index_and_only_the_experiments_lack_criterion() {
             assert!(index.contains(&row), "benches/README.md needs a row that begins with {row}");
         }
     }
-}
-
-#[test]
-fn every_pool_names_tests_that_exist() {
-    let mut missing = BTreeSet::new();
-    let lines = include_str!("../docs/service/old-pools.md").lines();
-    for row in lines.filter(|line| line.starts_with("| ") && !line.ends_with("| test |")) {
-        let tests = row.rsplit('|').nth(1).expect("a last column");
-        assert!(tests.contains('`'), "this row names no test: {row}");
-        missing.extend(tests.split('`').skip(1).step_by(2));
-    }
-    assert!(!missing.is_empty(), "the page has no tables");
-
-    let is_source = |path: &PathBuf| path.extension().is_some_and(|it| it == "rs" || it == "py");
-    for path in files(root()).into_iter().filter(is_source) {
-        let Ok(text) = fs::read_to_string(path) else { continue };
-        for line in text.lines().map(|line| line.trim_start().trim_start_matches("async ")) {
-            let signature = line.strip_prefix("fn ").or_else(|| line.strip_prefix("def "));
-            if let Some((name, _)) = signature.and_then(|it| it.split_once('(')) {
-                missing.remove(name);
-            }
-        }
-    }
-    assert!(missing.is_empty(), "the list of pools names unknown tests: {missing:#?}");
 }

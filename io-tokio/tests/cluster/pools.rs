@@ -1,4 +1,4 @@
-//! No handler, shard or caller exhausts what all of them share; see docs/service/old-pools.md.
+//! No handler, shard or caller exhausts what all of them share.
 
 use std::future::pending;
 use std::sync::Arc;

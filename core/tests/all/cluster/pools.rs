@@ -1,4 +1,4 @@
-//! What a node does when one of its pools is full; see docs/service/old-pools.md.
+//! What a node does when one of its pools is full.
 
 use std::time::Duration;
 
