@@ -147,15 +147,34 @@ pub struct Config {
     /// The size in bytes beyond which the [map](super::map) refuses writes. An entry counts with its
     /// key, its value and 160 bytes, which is about the memory that it takes. It should be the same on
     /// all nodes. Default: 512 MiB.
+    ///
+    /// At its capacity, the map still accepts deletes, and writes that do not enlarge it. Each
+    /// writer checks only its own replica, so concurrent writes can take the map over its capacity.
+    /// A replica therefore accepts the writes of other nodes until it is 25 % above its capacity.
+    /// Beyond that, the replica is stale, with the cause `full`. It warns, keeps its old versions,
+    /// and does not acknowledge the writes that it lacks.
     pub map_capacity: u64,
     /// Start without the broadcasts that were sent before the node had joined. They are neither
     /// delivered nor reported as missed, and no confirmation counts the node for them. A message that
     /// is sent once the node is [ready](super::Endpoint::readiness) is never
     /// skipped. Default: the node gets the earlier messages that are still stored.
+    ///
+    /// The node asks the members which messages are old. It delivers a sender's old messages anyway
+    /// if the replies are lost, or if the clocks say that the sender has started after this node. A
+    /// node without seeds waits six probe intervals for a member to ask, unless its expected size
+    /// is 1. If it stays alone, it skips nothing.
     pub skip_history: bool,
     /// Let this node's broadcasts leave a minority of lagging members behind. These members get the
     /// messages that are still stored, and [`Missed`](super::Event::Missed) for the rest. The setting
     /// has no effect in an overlay. Default: the slowest member that keeps reading sets the pace.
+    ///
+    /// Shortly before 4 MiB of its messages are outstanding, the node skips the members that lack
+    /// the most. It waits for them again once they have those messages. The stores hold about the
+    /// latest 4 to 10 MiB. A node that sends at full speed goes at the pace of the faster half, so
+    /// even a slightly slower member can miss messages.
+    ///
+    /// The node skips less than half of the cluster, so it never drops the only copy of a message.
+    /// A confirmation never counts a skipped member for a message that the member lacks.
     pub skip_lagging: bool,
     /// A memory budget in bytes. An [`Endpoint`](super::Endpoint) sizes its buffers, its queues and
     /// its replica of the map to fit into it. The minimum is 128,000, which suffices for ten
@@ -175,6 +194,10 @@ pub struct Config {
     ///
     /// Publications that may be dropped have a separate allowance of the same size. A subscription
     /// of this node may also fall this far behind the node's other subscriptions.
+    ///
+    /// A publisher grants the allowance only while at least half of its other recent subscribers
+    /// keep up, on whatever topic. It does so at its next gossip interval, so the other subscribers
+    /// can wait for that long. Each node uses its own setting.
     pub lag_allowance: u64,
     /// The limit on the unread messages of all subscriptions, in bytes, at least 1 MiB. A payload
     /// counts once, however many subscriptions hold it. Default: 128 MiB.
@@ -182,6 +205,10 @@ pub struct Config {
     /// From seven eighths of the limit on, subscriptions pause their publishers sooner, and stalled
     /// subscriptions miss new messages. Messages that are in flight when a pause begins are accepted
     /// even beyond the limit.
+    ///
+    /// The last eighth is a reserve, of which each subscription gets an equal share. While only the
+    /// reserve is left, the node grants its subscriptions no lag allowance, and a stalled
+    /// subscription with `Overflow::Drop` shrinks to its share.
     pub subscription_capacity: u64,
     /// The maximum size of each [durable](rumormill_contract::Durable) protocol's stored state, from 1 KiB to 256 MiB. The node warns at
     /// three quarters of it, and stops a protocol that exceeds it. Each commit writes the whole state.
@@ -193,6 +220,11 @@ pub struct Config {
     /// The interval between batches of publications to ten or more subscribers, up to 1 s. Messages
     /// are delayed by at most this long, so that they can be relayed together. Zero turns pacing
     /// off. Default: 10 ms.
+    ///
+    /// Pacing begins after four batches in quick succession, and also delays this node's own
+    /// subscriptions. Confirmed messages and messages over 16 KiB are never paced. An occasional
+    /// message on another topic waits only if one subscription matches both that message and the
+    /// paced stream.
     #[serde(with = "duration")]
     pub pacing_interval: Duration,
     /// How long this node's broadcasts and writes to the map may wait for those of other members, so that
@@ -268,6 +300,10 @@ pub enum Scheduler {
 }
 
 /// The settings of a partial view.
+///
+/// An overlay estimates the cluster's size and the aggregate of the members' values by gossip, and
+/// renews both about every fifty probe intervals. Its gauges appear only in each node's own status
+/// and metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

@@ -31,12 +31,30 @@ impl Recipients {
     /// - a process with its name or address replaces it;
     /// - it is [forgotten](super::Endpoint::forget); or
     /// - its [retention](super::Config::member_retention) expires.
+    ///
+    /// If a known member moves to the address of a failed member, confirmations still wait for the
+    /// failed member.
+    ///
+    /// Without an [expected size](super::Config::expected_size), this means all members on the
+    /// sender's list. That list can lack a member in these cases:
+    ///
+    /// - The member has joined without reaching the sender for two probe intervals, and gossip
+    ///   about it has not arrived yet.
+    /// - The member has joined on the other side of a partition that has not healed, or has only
+    ///   just healed.
+    /// - A partition has outlasted the retention, so the members of the other side have dropped off
+    ///   the list.
+    /// - The member belongs to a second cluster, which some nodes have founded by mistake.
     pub fn all() -> Self {
         Self::default()
     }
 
     /// The members that are alive or suspected when the call begins. During a partition this covers only the
     /// sender's side, so a node that sees no majority [refuses](super::Uncertainty::NoMajority) to send.
+    ///
+    /// Just after a partition, a node on the smaller side still lists unreachable members as live.
+    /// So with a share above 0.5, a majority of the whole cluster must acknowledge, too. That rule
+    /// does not apply if the recipients are narrowed to a tag or to one member.
     pub fn live() -> Self {
         Self { only_live: true, ..Self::default() }
     }

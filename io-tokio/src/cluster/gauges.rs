@@ -73,6 +73,8 @@ pub struct StatsWatch {
 
 impl Cluster {
     /// The gauge of this node with this name, such as `queue_depth` or `disk.free`.
+    ///
+    /// The name follows the rules for a topic's name. A node has at most 1,024 gauges.
     pub fn gauge(&self, name: impl Into<String>) -> Gauge {
         Gauge { cluster: self.weak_clone(), name: name.into() }
     }
@@ -84,6 +86,14 @@ impl Cluster {
     }
 
     /// Aggregates a gauge. By default it asks [all](Recipients::all) members, and waits for ten seconds.
+    ///
+    /// Each member reads its gauge when the request arrives, so the values are no snapshot of one
+    /// moment. The request travels down a tree. If a member in that tree has just crashed, another
+    /// member takes its place after a little more than one probe interval, and the result lacks
+    /// only the crashed member's value.
+    ///
+    /// A node has at most 1,024 such requests in progress, and a reserve of 1,024 for the requests
+    /// of other members.
     pub fn stats(&self, name: impl Into<String>) -> PendingStats {
         let cluster = self.clone();
         let name = name.into();
@@ -128,6 +138,9 @@ impl PendingStats {
     }
 
     /// Groups the members by their values of the tag with this key.
+    ///
+    /// The tags are those that this node knows. A member's configured zone counts as a tag named
+    /// `zone`, unless the member sets that tag itself.
     pub fn by(self, key: impl Into<String>) -> Self {
         Self { by: Some(key.into()), ..self }
     }

@@ -24,6 +24,30 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Storage
+//!
+//! A data directory holds the map in the file `map.redb`. The file is not encrypted, and takes two
+//! to four times the size of the map. A write usually reaches the disk within milliseconds;
+//! [`ConfirmedWrite::stored`] waits for that.
+//!
+//! - If the disk is full or fails, the node keeps serving reads. It warns, refuses writes, and
+//!   acknowledges nothing as stored.
+//! - If the disk hangs, the node warns after ten seconds, and acknowledges nothing as stored. It
+//!   stays ready, and accepts writes until 32,768 further keys have changed.
+//! - A restored backup or a cloned disk catches up with the cluster, and brings no deleted key
+//!   back. Copy or restore the file only while its node is stopped.
+//!
+//! Do not clone the *memory* of a running virtual machine. The two copies would give the same
+//! identifiers to different writes.
+//!
+//! # Limits
+//!
+//! Beside the [capacity](super::Config::map_capacity), deleted keys take at most 16 MiB of memory
+//! and 40 MiB of the file.
+//!
+//! At most 262,144 processes can ever write to a map, and each replica keeps 32 bytes for each of
+//! them. At that limit, copy the entries into a new cluster.
 
 mod typed;
 mod value;
@@ -115,11 +139,33 @@ impl Map {
     ///
     /// The call returns once another member has the write, or this node's disk. So a loop pays a round trip for
     /// each write; see [`PendingWrite`] for the rules and for bulk loads.
+    ///
+    /// The write wins over every version of the key that this node has seen, whatever the clocks
+    /// say. Among concurrent writes, the later timestamp wins, so a node whose clock is ahead has
+    /// an advantage. Nodes warn of clocks that differ by more than 5 s. Correcting a clock changes
+    /// no timestamp, so write the affected keys again afterwards.
+    ///
+    /// A writer skips a lagging minority, and waits only while most of its recipients lag. A
+    /// skipped member fetches the writes from any replica, and is [stale](Self::freshness) until
+    /// then. A writer with a [memory limit](super::Config::memory_limit), or in an overlay, waits
+    /// for any lagging member.
     pub fn put(&self, key: impl Into<String>, value: impl Into<Bytes>) -> PendingWrite {
         self.write(Write::put(key, value))
     }
 
     /// Deletes a key, whether this node has it or not.
+    ///
+    /// The deleted value does not come back, however long a replica was away, as long as one
+    /// replica that has seen the delete survives. The key can still be seen in two cases:
+    ///
+    /// - A replica that has missed the delete serves the old value, and passes it to new members,
+    ///   until it meets a replica that has seen the delete.
+    /// - A write that was concurrent with the delete can arrive when the record of the delete, its
+    ///   *tombstone*, is already gone. That write then recreates the key.
+    ///
+    /// A tombstone lasts for one to two hours. It is purged earlier once there are 8 MiB of newer
+    /// tombstones, and much earlier if any member has a
+    /// [memory limit](super::Config::memory_limit).
     pub fn delete(&self, key: impl Into<String>) -> PendingWrite {
         self.write(Write::delete(key))
     }
@@ -158,8 +204,20 @@ impl Map {
     }
 
     /// Checks whether the map is up to date, as far as the node can tell: its [member
-    /// list](Cluster::freshness) is fresh, and its replica is complete. To wait for a change, use a
+    /// list](Cluster::freshness) is fresh, and it knows of no missing write. To wait for a change, use a
     /// [watch](Watch::with_freshness).
+    ///
+    /// | the replica is stale after | until |
+    /// |---|---|
+    /// | the node has started | it has all that a fresh replica has, or, in a new cluster, all that the other replicas have |
+    /// | the node has noticed a partition or a pause | it has fetched the writes of the other side |
+    /// | the node has known of a missing write for 2 to 3 s | the write arrives, or is lost everywhere |
+    /// | an entry did not fit | it has all entries again |
+    ///
+    /// A member that a writer has skipped is told so, and is stale within about 1.5 s of the write.
+    /// A replica at which each write arrives within 2 s does not count as lagging. A lagging node
+    /// stays ready and can make plain writes, but no new node becomes synchronized by copying only
+    /// its replica.
     ///
     /// # Errors
     /// The reason why keys may be missing or outdated.

@@ -24,6 +24,17 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # The tag
+//!
+//! A participant needs a name. Its weight ranges from 0 to 255. The tag
+//! `placement.NAME=WEIGHT/SHARDS` chooses another number of shards than 4,096. A member with
+//! another number than the others gets no shards, and the placement's status lists it as refused.
+//! Each placement's tag counts towards the 200 bytes for a node's name and tags.
+//!
+//! Equal member lists give equal owners, on every platform and in every later release.
+//! `tools/placement/vectors.py` defines the function, and `core/tests/all/placement.jsonl` has its
+//! test vectors.
 
 mod calling;
 pub(super) mod serving;

@@ -23,6 +23,34 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Many calls at once
+//!
+//! A query or call that cannot be sent yet waits on the calling node, and the wait counts towards
+//! its timeout. A call that times out there fails with `Blocked`, and has not run. Each handler of
+//! each member has its own queue, and the queues take turns, so a slow handler does not block the
+//! member's other handlers.
+//!
+//! The calling node knows neither the length of the replies nor the load from other callers. So
+//! limit the number of concurrent calls yourself if their replies from one member can exceed
+//! 64 MiB, or if several nodes together have over 1,024 calls open to one member.
+//!
+//! # Limits
+//!
+//! An open query takes one *slot* for each 64 KiB of its payload, and at least one. It keeps its
+//! slots until its replies are read or dropped.
+//!
+//! | what | limit |
+//! |---|---|
+//! | a handler's name | the same rules as for a [topic's name](super::topics) |
+//! | a payload, or a reply | 1 MiB; 1 KiB for the text of an error |
+//! | sending rate of one query | 128 members every 10 ms |
+//! | registered handlers | 1,024 on a node |
+//! | running handlers | 1,024 on a node, and a reserve of 256 for handlers with few queries in progress. Beyond that, a call fails with `Busy`. |
+//! | slots for the queries that a node has sent | 2,048, and a reserve of 256 for handlers with few open queries |
+//! | slots for the queries to one member | half of the slots that other queries leave free: 1,024 for the first stalled member, and 512 for a second. A query to several members waits if one of them has no slot left. |
+//! | long replies that are in transit or unread | about 4 MiB. A reply of over 1 KiB stays on the answering member until the caller fetches it. |
+//! | memory for incoming queries and their replies | 64 MiB, and a reserve of 16 MiB for other callers and handlers. Beyond that, the member answers with an error. |
 
 mod call;
 mod waiting;

@@ -21,6 +21,10 @@ impl Cluster {
     /// Searches the [catalogues](super::ClusterBuilder::catalogue) of the other nodes. The query is
     /// flooded with a TTL of 7 and a fanout of 7.
     ///
+    /// Search is best effort. Queries and hits are not retransmitted, and a hit that exceeds
+    /// [`max_datagram`](super::Config::max_datagram) is dropped. Even without loss, a flood with
+    /// the fanout `d` misses a given node of a large cluster with a probability of about `e^-d`.
+    ///
     /// # Errors
     /// If the query is longer than 128 bytes, four searches run already, or the node has no neighbour.
     pub fn search(&self, query: impl Into<Bytes>) -> Result<Search, Failure> {
@@ -30,6 +34,9 @@ impl Cluster {
     }
 
     /// As [`search`](Self::search), in another mode.
+    ///
+    /// A flood is fast, but sends many messages. Rings are cheap for an item that many nodes have.
+    /// A walk has a fixed cost, but finds only such items.
     ///
     /// # Errors
     /// As for `search`, and if the mode exceeds the [limits](super::Config::search).

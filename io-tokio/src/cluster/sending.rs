@@ -55,6 +55,36 @@ impl Cluster {
     ///
     /// If the future is dropped before it completes, the message was not sent.
     ///
+    /// Each member gets the messages of one sender once and in order, or `Event::Missed` in their
+    /// place. While this node runs, a member that stays reachable and keeps reading misses no
+    /// message that is sent after both have become ready. An overlay promises less, and so does
+    /// [`skip_lagging`](super::Config::skip_lagging).
+    ///
+    /// # Failures
+    ///
+    /// - This node stops waiting for a member that is stalled for the
+    ///   [stall timeout](super::Config::stall_timeout). When that member returns, it gets the
+    ///   messages that are still stored, and `Missed` for the rest.
+    /// - If this node crashes, the survivors exchange its messages, and end up with the same ones.
+    ///   Many senders that start at once can overflow the stores, and a survivor then reports what
+    ///   it cannot get.
+    /// - A message that has arrived only in part is reported as missed after three stall timeouts,
+    ///   even if its sender is only paused or cut off.
+    /// - Two members that were apart for nine tenths of the 15 minutes below log `long separation`,
+    ///   and ask each other for their messages. Neither learns of a sender that has gone meanwhile.
+    ///   If a sender has evicted all its messages, the gap is reported when it sends again. The
+    ///   members compare their start times for the warning, so skewed clocks can cause or hide it.
+    ///
+    /// # Limits
+    ///
+    /// | what | limit |
+    /// |---|---|
+    /// | messages of one sender that some member lacks | 4 MiB; further calls wait |
+    /// | stored messages | 24 MiB on each member, of which at most 8 MiB are messages that all members have. A short message that travels alone counts as a full datagram. |
+    /// | how long a sender's messages stay available after its last send | 1,800 gossip intervals, 15 minutes by default |
+    /// | senders that a node tracks | 7,500, or 3,900 in an overlay. A sender counts anew each time it starts. A fifth of the number is reserved for members. |
+    /// | time until a node can stop tracking an idle sender | 3,600 gossip intervals, 30 minutes by default |
+    ///
     /// # Errors
     /// If the message is longer than 1 MiB, the node has left, or the wait may be a [deadlock](SendError::Deadlock).
     pub async fn broadcast(&self, payload: impl Into<Bytes>) -> Result<u64, SendError> {
@@ -89,6 +119,14 @@ impl Cluster {
     ///
     /// Up to 1,000 confirmations are in progress at a time; further calls wait. The node reserves some extra capacity,
     /// so that a backlog of messages with one requirement does not block messages with a different requirement.
+    ///
+    /// The node holds the message back while it cannot trust its member list: while it or its seed
+    /// is joining, while it copies a list that has shown it a new or returning member, and in the
+    /// cases of [`Uncertainty`](super::Uncertainty). If that lasts until the timeout, the call
+    /// fails.
+    ///
+    /// A sender that restarts forgets its messages, so the application has to send unconfirmed
+    /// messages again.
     pub fn send(&self, payload: impl Into<Bytes>) -> ConfirmedSend {
         let cluster = self.clone();
         let payload = payload.into();
@@ -185,6 +223,11 @@ impl ConfirmedSend {
     }
 
     /// Allows `Met` to be wrong with this probability, so that a large cluster can be sampled. Default: 0.
+    ///
+    /// The message still goes to all members, but only a random sample is asked to acknowledge it.
+    /// The bound assumes that delivery does not depend on which members are in the sample. For
+    /// several messages, the probability that any `Met` is wrong is at most the sum of their error
+    /// probabilities.
     pub fn error_probability(mut self, probability: f64) -> Self {
         self.requirement.error_probability = probability;
         self

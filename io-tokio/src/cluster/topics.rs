@@ -23,6 +23,20 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! # Limits
+//!
+//! | what | limit |
+//! |---|---|
+//! | a topic's name, or a pattern | 255 bytes of UTF-8, without white space, control characters or empty tokens. A wildcard must be a whole token. |
+//! | subscriptions of a node | 16,384, with at most 1 MiB of patterns in all. Every member stores the patterns of all other members. |
+//! | unacknowledged messages for one subscriber, the *send window* | 512 KiB, and up to 3 MiB on a long link |
+//! | publishers that send at full speed to one lagging subscription | 60, or 20 if each message has 1 MiB. With more publishers, the subscription can miss messages. |
+//!
+//! All topics share the link to a subscriber. On a slow link, a short message can therefore wait
+//! behind one send window, the [lag allowance](super::Config::lag_allowance) and one message. A
+//! subscription overtakes such data, but a full link with a short queue can drop it repeatedly, so
+//! that `subscribe` takes seconds.
 
 mod publishing;
 
@@ -73,6 +87,15 @@ impl Cluster {
     /// If nothing is read for the stall timeout, the publishers stop waiting. Messages beyond 32 MiB are then dropped
     /// and reported as missed. All subscriptions of the node share one
     /// [capacity](super::Config::subscription_capacity).
+    ///
+    /// A founder's subscription can begin before the node is ready. If the founder has only
+    /// restarted, the subscription yields gaps without a topic when the node meets its former
+    /// cluster. To avoid these gaps, subscribe after `join`.
+    ///
+    /// If a member crashes or leaves around an outage of this node, each subscription yields
+    /// `Missed` without a topic. That takes up to a probe interval after the member's departure or
+    /// restart, and otherwise 30 intervals after the outage. An outage is a pause, a lost majority,
+    /// or two probe intervals without any reply.
     ///
     /// # Errors
     /// If the pattern is invalid, or the node has too many subscriptions, has no member list or has left.

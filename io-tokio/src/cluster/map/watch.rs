@@ -34,6 +34,10 @@ impl<T> Watch<T> {
     /// Makes the stream also report [freshness](super::Map::freshness). It yields [`Change::Stale`]
     /// when the node's map may be out of date, and [`Change::Fresh`] when that is no longer the
     /// case. Rely on the accumulated state only between a `Fresh` and the next `Stale`.
+    ///
+    /// A node that is cut off reports the ephemeral entries of the other members as deleted. So a
+    /// cache should copy its state at `Stale`, and serve reads from that copy until the next
+    /// `Fresh`. Meanwhile, keep applying the changes to the cache itself.
     pub fn with_freshness(mut self) -> Self {
         self.reports_freshness = true;
         self.shared.lock().endpoint.map_watch_freshness(self.id);

@@ -30,6 +30,12 @@ impl Placement {
     /// Calls the member that holds the state of the key's shard. If the shard moves, the call is
     /// redirected. Key and payload together must be shorter than 1 MiB. The call runs at most once,
     /// and its error says whether it [may have run](CallError::may_have_run).
+    ///
+    /// A node has at most 32 calls in progress for one shard, and fewer while many shards are slow.
+    /// Further calls wait on this node, in order. A call always needs a direct link to the holder.
+    ///
+    /// A holder refuses calls, as not run, while it lists more than half of the participants as
+    /// failed. It always answers if `min_members` is 1, or with `wait_for_failed`.
     pub fn call(&self, key: impl AsRef<[u8]>, payload: impl Into<Bytes>) -> PendingShardCall {
         let placement = self.clone();
         let key = key.as_ref().into();

@@ -19,6 +19,9 @@ use crate::system::lock;
 /// The methods of one shard run one at a time; different shards run concurrently. A method is
 /// cancelled only when the node stops, which also drops all states that it still holds. A panic
 /// counts as an error, and the state is kept.
+///
+/// A slow method normally delays only its own shard. However, a node stops at most 16 shards at a
+/// time for each new owner. If all 16 hang, further handovers to that owner are blocked.
 pub trait ShardState: Send + 'static {
     /// Handles a call. The caller gets the reply of at most 1 MiB, or the text of the error.
     fn call(&mut self, call: Call) -> impl Future<Output = Result<Bytes, HandlerError>> + Send;
@@ -31,6 +34,8 @@ pub trait ShardState: Send + 'static {
     /// Merges in the state of a second holder, which can exist after a failure. That state may be
     /// older or newer than this one, and may share history with it. After an error, the node calls
     /// `merge` again.
+    ///
+    /// The same state may arrive twice, so this method must be idempotent.
     fn merge(&mut self, state: Bytes) -> impl Future<Output = Result<(), HandlerError>> + Send;
 
     /// Runs in place of [`stop`](Self::stop) if the node leaves and no member takes the shard. The state is lost unless
@@ -39,6 +44,21 @@ pub trait ShardState: Send + 'static {
     ///
     /// If this node is cut off, a new holder may already have stored a later state. So the store
     /// should compare versions, or merge the states.
+    ///
+    /// No member takes a shard if the whole cluster leaves, if the state is too large, or if the
+    /// node has given up on the new owner. A shard moves only to its owner, so that includes an
+    /// owner that has failed under `wait_for_failed`. The node calls this method for all such
+    /// shards at once, and may call it more than once for a shard. Load the stored state when
+    /// `start` gets `None`.
+    ///
+    /// With a firm deadline, the node calls this method for the shards that have not begun to move.
+    /// It does so in the last fifth of its time, but at most 5 s before the deadline.
+    ///
+    /// The node does not call this method for a shard whose transfer has begun but is unconfirmed,
+    /// since the new owner may be serving that shard.
+    /// [`Unflushed::unstored_shards`](crate::cluster::Unflushed::unstored_shards) lists such
+    /// shards, and those whose method has failed or has not returned. The default counts as
+    /// successful, although it stores nothing.
     fn stop_as_last_holder(&mut self) -> impl Future<Output = Result<Bytes, HandlerError>> + Send {
         self.stop()
     }
@@ -51,6 +71,9 @@ pub trait ShardState: Send + 'static {
 
     /// Does periodic work while this node holds the shard, such as expiring sessions. Runs only if
     /// the shard has a [`tick_interval`](Self::tick_interval).
+    ///
+    /// A tick never overlaps with a call to the same shard. Keep it much shorter than the pause,
+    /// since a due tick runs before the shard's queued calls.
     fn on_tick(&mut self) -> impl Future<Output = ()> + Send {
         async {}
     }
@@ -67,6 +90,27 @@ impl Placement {
     ///
     /// If `start` fails, the node warns, keeps the state, and tries again in each probe interval. A state that needs the
     /// node should hold a [`weak_clone`](crate::cluster::Cluster::weak_clone).
+    ///
+    /// While `start` keeps failing, the node reports the shard as missing. The previous holder
+    /// still regards the handover as complete.
+    ///
+    /// A node creates an empty shard only while it trusts its member list, and sees `min_members`
+    /// participants. Before its first empty shard, it also waits for an answer from every live
+    /// member. A client cannot serve shards, and neither can a node with a memory limit or in an
+    /// overlay.
+    ///
+    /// # Damping
+    ///
+    /// Each time that a member is declared failed, its shards start empty elsewhere. From its
+    /// second failure on, a serving node is therefore *damped*: it announces the weight 0. A
+    /// failure counts if the node was paused or cut off, and then finds that another member has
+    /// started one of its shards. That includes the smaller side of a partition.
+    ///
+    /// Damping ends when the node has run for 60 probe intervals without an outage, and the node
+    /// then announces the weight that was last set. Each further failure doubles that time, up to
+    /// 960 intervals. Damped nodes also serve again as soon as they outnumber the other
+    /// participants with a weight, so the shards always have owners. A placement with
+    /// `wait_for_failed` is never damped.
     ///
     /// # Errors
     /// If the options are invalid or differ from those of the other participants, or the node cannot take part.
@@ -124,6 +168,11 @@ impl Placement {
 
     /// Sets the weight of this node to 0, and waits until it has handed over all shards. The node
     /// serves each shard until its handover.
+    ///
+    /// A shard is not served while its state travels, and its calls wait. Holders do not
+    /// coordinate, so their transfers to one joining node share that node's bandwidth. If two
+    /// participants cannot reach each other, they hand shards over through a third member after
+    /// about three seconds. A crash of a participant delays all drains until the crash is detected.
     ///
     /// # Errors
     /// If the node still holds shards at the timeout. The drain then continues in the background.

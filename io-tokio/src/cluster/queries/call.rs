@@ -29,6 +29,8 @@ impl Cluster {
     /// Asks one member to run its [handler](Self::respond) of this name on a payload of up to 1 MiB.
     ///
     /// The handler runs at most once. An error says whether it [may have run](CallError::may_have_run).
+    ///
+    /// After `Unreachable` or `Leaving`, call another member.
     pub fn call(
         &self,
         to: impl Into<Callee>,

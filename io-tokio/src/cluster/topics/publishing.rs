@@ -35,6 +35,14 @@ pub struct Publish {
 ///
 /// An error means that nothing was sent. Without a subscriber, the error is
 /// [`ServiceError::NoSubscribers`].
+///
+/// A subscriber that has been declared failed still counts, unless the recipients are the live
+/// members. A member that unsubscribes while the message is in flight does not acknowledge it, so
+/// the outcome can be `Missed`. A confirmation says nothing about earlier messages for other
+/// subscriptions.
+///
+/// After a member has joined, the call first waits for that member's subscriptions, for at most the
+/// stall timeout. With a shorter timeout, the call can fail, and its error names the member.
 #[derive(Debug)]
 #[must_use = "nothing is published unless this is awaited"]
 pub struct ConfirmedPublish {
@@ -50,6 +58,14 @@ impl Cluster {
     /// by more than its [allowance](crate::cluster::Config::lag_allowance). Before its first
     /// message, a node also waits until it has joined the cluster and learned the subscriptions of
     /// the live members.
+    ///
+    /// The publisher skips a subscriber that has been declared failed, or has not answered for the
+    /// [stall timeout](crate::cluster::Config::stall_timeout). When the subscriber returns, it
+    /// learns how many messages it has missed. With the default settings, an outage of up to 3.5 s
+    /// loses nothing. If either node has a memory limit, that holds only for an outage of up to
+    /// 2 s.
+    ///
+    /// Messages that this node still buffers when it crashes are lost without a reported gap.
     pub fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> Publish {
         Publish {
             cluster: self.clone(),

@@ -9,6 +9,10 @@
 //! application often publishes all of its topics in one loop. A member is *recent* until
 //! `Settings::capacity` bytes have been published since the last message for that member. The limit
 //! is not a time, so a member stays recent while the application's loop is blocked.
+//!
+//! If all subscribers of one topic lag, they get allowances as long as the recent subscribers of
+//! other topics keep up. But if ten or more responsive subscribers share that topic, the publisher
+//! assumes that its own link is the limit, and waits.
 
 use alloc::vec::Vec;
 

@@ -21,6 +21,11 @@
 //! 7: function Flush()
 //! 8:   if the relays owe at most one send window in total then send the owed batches directly
 //! ```
+//!
+//! A slow relay is recognised by comparison with its siblings. With two slow relays, the publisher
+//! therefore resends their messages only after 9 s. It never resends for a slow relay without
+//! siblings, which occurs when all subscribers are in one other zone. In both cases, new messages
+//! take other relays after about 2 s.
 
 use alloc::vec::Vec;
 

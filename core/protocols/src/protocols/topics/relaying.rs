@@ -15,6 +15,11 @@
 //! ```
 //!
 //! A relay keeps no state, and acknowledges only for itself. The publisher watches the [hops](super::hops).
+//!
+//! A publisher uses a tree if it sends more than about 32 kB/s, and has ten or more subscribers, or
+//! several subscribers in other zones. Only one copy then enters each zone, and no payload passes
+//! through a member that has not subscribed. A route takes about 20 bytes for each subscriber.
+//! Messages from or to a node with a memory limit are never relayed.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -24,6 +24,9 @@
 //!
 //! Members that may have a memory limit keep their parents. They get no children from the plan, so its
 //! edges form no cycle with theirs.
+//!
+//! A cluster of up to ten nodes keeps the flooded tree, unless several members are in other zones
+//! than the origin. An overlay always keeps that tree, and so does the stream of a client.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

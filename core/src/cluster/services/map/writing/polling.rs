@@ -15,6 +15,9 @@
 //! when the node leaves while it polls
 //!   send(POLL, all its writes) to all members
 //! ```
+//!
+//! A writer cannot poll a member that has never answered its handshake. Such a member learns of its
+//! lag only from digests, whose total count can hide a missing write behind later ones.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

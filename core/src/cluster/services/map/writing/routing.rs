@@ -4,6 +4,10 @@
 //! the order of these relays. Each writer shuffles its route, so that different writers load
 //! different members, and then moves the [unfit](Fitness) members to the leaves. Members of earlier
 //! releases do not report their progress, so the writer also reshuffles periodically.
+//!
+//! Writes are *bulk writes* once the node's recent writes exceed 32 KiB. They take relays if there
+//! are ten or more recipients, or if several members are in other zones. The writer waits only for
+//! its direct children, so healthy relays can leave even a lagging majority behind.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

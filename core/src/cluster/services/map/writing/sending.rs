@@ -1,5 +1,7 @@
 //! Hands the map's messages to the transport. Writes for a member that is far behind are dropped,
 //! and left to anti-entropy. The member is told so, and then marks its reads sooner.
+//!
+//! A write skips a member once 2 MiB of writes are queued for it, or 512 KiB on a slow link.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
