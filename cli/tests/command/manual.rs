@@ -41,7 +41,7 @@ fn assert_quotes_are_current(page: &str) {
 #[test]
 fn quoted_verdicts_and_probabilities_are_current() {
     assert_quotes_are_current(include_str!("../../../README.md"));
-    assert_quotes_are_current(include_str!("../../../docs/check/worlds.md"));
+    assert_quotes_are_current(include_str!("../../../docs/check/probabilities.md"));
     assert_quotes_are_current(include_str!("../../../docs/evidence/as-printed.md"));
 }
 

@@ -21,6 +21,10 @@ use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 /// on the state, the event and the random draws. It must also be symmetric: it must not depend on
 /// the order of peers, nor prefer one peer by its value.
 ///
+/// Two states that compare as equal must behave identically. The model checker reports a handler
+/// that gives different results for the same state, event and draws. Replaying a trace detects other
+/// hidden state.
+///
 /// An author needs only the five handlers: [`on_start`](Self::on_start),
 /// [`on_message`](Self::on_message), [`on_timer`](Self::on_timer), [`on_request`](Self::on_request)
 /// and [`on_neighbor`](Self::on_neighbor). Only `on_message` is required; the other handlers do

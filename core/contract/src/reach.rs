@@ -265,7 +265,7 @@ impl<P> fmt::Display for Reach<P> {
 pub enum Outcome<P> {
     /// The required share of the recipients has the message.
     Met(Reach<P>),
-    /// The timeout has passed, and too many recipients have failed, left or skipped the message.
+    /// Too many recipients have failed, left or skipped the message.
     Missed(Reach<P>),
     /// The timeout has passed, and the message is still spreading. It may reach the required share
     /// later.

@@ -186,6 +186,16 @@ impl<P: Peer, S: Protocol<P>> Context<'_, P, S> {
 /// }
 /// ```
 ///
+/// # Rules for layers
+///
+/// - Layers start in the order in which you list them. Their positions also identify them on the
+///   wire, so add new layers at the end.
+/// - Requests between layers run in order, within the same step. A step runs at most 64 such
+///   requests, and drops the rest. [`Effects::overflow`](crate::Effects::overflow) counts the dropped
+///   requests.
+/// - Let only one layer create rumors (broadcast messages), since two layers would assign the same
+///   sequence numbers.
+///
 /// # Only one layer decides on the view
 ///
 /// All layers share one view, and any of them may change it. The others learn of each change

@@ -35,7 +35,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// Whether the messages from one process to another arrive in the order of sending, as on one TCP connection;
     /// `false` by default. Messages can still be lost, and a duplicate arrives directly after its original.
     ///
-    /// **Our node does not provide this order**, and neither does a `Driver`. A node usually keeps it, but can
+    /// **A real node does not provide this order**, and neither does a `Driver`. A node usually keeps it, but can
     /// deliver old messages after a peer has been unreachable for 30 s. So `stress` refuses this setting. To get
     /// the order, number your messages, and ignore a message unless its number is the highest from that peer.
     #[doc(alias("fifo", "tcp"))]

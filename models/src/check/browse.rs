@@ -50,8 +50,8 @@ impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     ///
     /// The page steps through the model of [`explore`](Self::explore), in a network that holds
     /// [`in_flight`](Self::in_flight) messages, or else two. Each state shows the values of the
-    /// liveness predicates. The explorer can find a state in which such a predicate holds, but does
-    /// not decide liveness.
+    /// liveness predicates. The explorer lists such a predicate as "Sometimes": it can find a state
+    /// in which the predicate holds, but does not decide liveness.
     ///
     /// # Errors
     /// When the port cannot be bound, or a setting is invalid.

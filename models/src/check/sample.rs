@@ -27,7 +27,7 @@ pub(super) struct Walks {
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Takes one random walk per seed, with the same model and faults as
     /// [`explore`](Self::explore). Use this if the state space is too large or infinite. It can
-    /// find bugs, but cannot prove an invariant.
+    /// find bugs, but cannot prove an invariant. It reorders messages far more than `stress` does.
     ///
     /// A walk has up to 200 steps, and 50 more for each request. A walk that fails is shrunk, and
     /// `seed..seed + 1` repeats it. Liveness is not checked, and the summary says so.

@@ -18,6 +18,9 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     ///
     /// `explore` decides the property as it does [`eventually_always`](Self::eventually_always). `sample`
     /// and `stress` do not check it, and their summaries say so.
+    ///
+    /// A storm of messages can die out in a bounded network. So the summary says if the
+    /// [bound](Self::in_flight) has dropped any of the chosen messages.
     #[doc(alias("quiescence", "termination", "livelock"))]
     pub fn eventually_silent(
         self,

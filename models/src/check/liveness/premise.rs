@@ -51,7 +51,7 @@ impl Assumption {
     }
 }
 
-/// These methods are for a check whose only property is the refuted one.
+/// Adds stronger assumptions to a `ClusterCheck` whose only property is a refuted liveness property.
 impl<X: Protocol<ModelPeer>> ClusterCheck<ModelPeer, X> {
     /// Whether the assumption applies to the property, and the check does not have it yet.
     pub(super) fn lacks(&self, assumption: Assumption) -> bool {

@@ -58,6 +58,10 @@ impl fmt::Display for Summary {
 
 /// A run that fails, after shrinking. Print it with `{}`: it shows the faults and requests, the
 /// last steps of the handlers, and the states of the running nodes.
+///
+/// Each step has its input, its messages and notices, and the fields that it changed. A step that
+/// repeats without changing any state is shown only once. A node's first step shows the node's whole
+/// state, so you can see what a restart has lost.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Counterexample {
     /// The seed that failed. The same check with this seed alone returns the same counterexample.

@@ -80,7 +80,8 @@ impl ProtocolError {
         matches!(self, Self::Starting | Self::Blocked)
     }
 
-    /// Whether the call or request may take effect in spite of this error.
+    /// Whether the call or request may take effect in spite of this error. The answer is
+    /// conservative: it is also true if the protocol had already stopped, for example after a panic.
     #[must_use]
     pub fn may_have_run(&self) -> bool {
         matches!(self, Self::Unanswered | Self::Panicked(_) | Self::Unstorable(_))

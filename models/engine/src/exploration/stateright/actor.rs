@@ -41,6 +41,9 @@ const MAX_SHUFFLED_PEERS: usize = 5;
 /// armed timer can fire at any time. The protocol keeps its own view, and no failure detector changes it. The peer `ModelPeer(i)` is the
 /// actor with the `Id` `i`, which may also be an actor of your own.
 ///
+/// In a counterexample, a request appears as `Timeout(_, Request(i))`, and the result of a draw as
+/// `Timeout(_, Outcome(i))`. The step `Timeout(_, SkipIdleMessages)` changes no node.
+///
 /// Two rules of stateright differ from those of our checker:
 ///
 /// - **A crashed actor restarts under its old `Id`.** A real node restarts as a new peer, so check
