@@ -142,11 +142,12 @@ pub struct Config {
     /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
     pub overlay: Option<OverlayConfig>,
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
-    /// send and search, and is not counted.
+    /// send and search, and is not counted. A member keeps paths to at most 10,000 peers, so after
+    /// thousands of clients within 30 s, a new client waits until an idle path expires.
     pub client: bool,
     /// The size in bytes beyond which the [map](super::map) refuses writes. An entry counts with its
     /// key, its value and 160 bytes, which is about the memory that it takes. It should be the same on
-    /// all nodes. Default: 512 MiB.
+    /// all nodes. There is no quota for a writer or a prefix. Default: 512 MiB.
     ///
     /// At its capacity, the map still accepts deletes, and writes that do not enlarge it. Each
     /// writer checks only its own replica, so concurrent writes can take the map over its capacity.

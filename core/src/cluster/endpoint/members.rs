@@ -399,7 +399,7 @@ impl Endpoint {
     /// Asks all members for their keys. [`Event::KeysListed`] follows.
     ///
     /// # Errors
-    /// If the node has no key or no member list, or is busy.
+    /// If the node has no key or no member list, or has 16 key operations in progress.
     pub fn list_keys(&mut self, now: Duration) -> Result<OperationId, RotationError> {
         self.with_key_jobs(now, KeyJobs::list)
     }
