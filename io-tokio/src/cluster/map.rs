@@ -207,12 +207,12 @@ impl Map {
     /// list](Cluster::freshness) is fresh, and it knows of no missing write. To wait for a change, use a
     /// [watch](Watch::with_freshness).
     ///
-    /// | the replica is stale after | until |
+    /// | why the replica is stale | how that ends |
     /// |---|---|
-    /// | the node has started | it has all that a fresh replica has, or, in a new cluster, all that the other replicas have |
-    /// | the node has noticed a partition or a pause | it has fetched the writes of the other side |
-    /// | the node has known of a missing write for 2 to 3 s | the write arrives, or is lost everywhere |
-    /// | an entry did not fit | it has all entries again |
+    /// | The node has started. | It copies a fresh replica. In a new cluster, it copies all other replicas. |
+    /// | The node has noticed a partition or a pause. | It fetches the writes of the other side. |
+    /// | The node has known of a missing write for 2 to 3 s. | The write arrives, or is lost everywhere. |
+    /// | An entry did not fit. | The replica has all entries again. |
     ///
     /// A member that a writer has skipped is told so, and is stale within about 1.5 s of the write.
     /// A replica at which each write arrives within 2 s does not count as lagging. A lagging node

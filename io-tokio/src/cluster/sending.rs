@@ -70,7 +70,7 @@ impl Cluster {
     ///   it cannot get.
     /// - A message that has arrived only in part is reported as missed after three stall timeouts,
     ///   even if its sender is only paused or cut off.
-    /// - Two members that were apart for nine tenths of the 15 minutes below log `long separation`,
+    /// - Two members that were apart for 13.5 minutes or more, by default, log `long separation`,
     ///   and ask each other for their messages. Neither learns of a sender that has gone meanwhile.
     ///   If a sender has evicted all its messages, the gap is reported when it sends again. The
     ///   members compare their start times for the warning, so skewed clocks can cause or hide it.
