@@ -1,4 +1,4 @@
-//! A service that joins `rumormill run`. The quick start has the commands.
+//! A service that joins `rumormill run`. docs/agent/README.md has the commands.
 use rumormill::cluster::{Cluster, Event, Live};
 
 #[tokio::main]

@@ -1,6 +1,8 @@
 """A service beside an agent: it registers, watches its peers, answers a query and broadcasts.
 
 The service reconnects when its agent restarts. It exits when another instance takes over its query.
+An instance takes over only on its first connection, so an old one cannot evict its replacement. If
+the new instance connects first after a restart of the agent, stop the old instance yourself.
 
 Usage: RUMORMILL_HTTP_TOKEN=... python3 service.py http://127.0.0.1:8080 web-1 10.0.0.1:80
 """

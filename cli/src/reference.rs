@@ -10,8 +10,8 @@ const UPDATE: &str = "UPDATE_DOCS=1 cargo test --bin rumormill reference";
 const SETTINGS_INTRODUCTION: &str = "\
 # Settings
 
-These are the settings of the [agent](../agent/README.md#configuration). Each has a key in the TOML file, a flag of `rumormill run`, and an
-environment variable. A flag overrides the variable, and the variable overrides the file. `run --check-config --print` shows the result.
+These are the settings of the [agent](../agent/production.md#configuration). Each has a key in the TOML file, a flag of `rumormill run`, and
+an environment variable. A flag overrides the variable, and the variable overrides the file. `run --check-config --print` shows the result.
 
 A setting that may be repeated is an array in the file, and a comma-separated list in its variable. A switch is `true` or `false`.
 A `TIME` has a unit, as in `500ms`, `10s` or `2m`. A `SIZE` is in bytes, unless it has a unit, as in `64MiB`.

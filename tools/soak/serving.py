@@ -14,7 +14,7 @@ from group import Group
 from service import has_disk
 
 MOST_MEMORY = 64 << 10
-"""The bound of docs/agent/README.md on the peak of a process, in kB, without its map."""
+"""The bound of docs/reference/limits.md on the peak of a process, in kB, without its map."""
 
 LINGER_MS = 100
 

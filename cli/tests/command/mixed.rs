@@ -106,7 +106,7 @@ impl Agent {
 }
 
 #[test]
-fn the_application_of_the_quick_start_joins_the_command() -> Result {
+fn the_application_of_the_manual_joins_the_command() -> Result {
     if env::var_os(AS_EXAMPLE).is_some() {
         return application::main();
     }
@@ -114,7 +114,7 @@ fn the_application_of_the_quick_start_joins_the_command() -> Result {
     let (_title, source) = source.split_once('\n').ok_or("it has lines")?;
     let (program, _stop_signal) = source.split_once("\n///").ok_or("it has a helper")?;
     assert!(program.lines().count() <= 20);
-    assert!(include_str!("../../../docs/service/quick-start.md").contains(source));
+    assert!(include_str!("../../../docs/agent/README.md").contains("cargo run --example run"));
 
     let [home] = homes("readme");
     for signal in ["INT", "TERM"] {

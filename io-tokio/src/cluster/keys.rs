@@ -54,6 +54,12 @@ impl Cluster {
     /// Dropping the future abandons the rotation. The cluster keeps working, and any member can continue. Do not run
     /// rotations to different keys at the same time.
     ///
+    /// The rotation finishes only when every member has stored the new key. A member with a
+    /// [key file](super::ClusterBuilder::key_file) rewrites that file, and a member with
+    /// [`store_keys`](super::ClusterBuilder::store_keys) calls its function. With neither, save the keys of `key_ring`,
+    /// and pass them to [`replace_keys`](Self::replace_keys). Each member is asked up to three times, and must store
+    /// the keys within a second.
+    ///
     /// ```no_run
     /// # async fn run(cluster: rumormill_tokio::cluster::Cluster) -> Result<(), Box<dyn std::error::Error>> {
     /// let rotation = cluster.rotate_key().without_failed(true).await?;

@@ -24,7 +24,7 @@ use crate::command::support::signals::exit_on_signal;
 
 /// Read and write the replicated map through a local node
 ///
-/// Reads are local. They wait up to two seconds for the node's first synchronisation, and fail without it. They warn
+/// Reads are local. They wait up to two seconds for the node's first synchronization, and fail without it. They warn
 /// if the answer may be stale.
 /// A write returns once another member has it, or the node's disk. A flag such as --share or --stored waits for more,
 /// and --local for less.
@@ -61,13 +61,23 @@ enum Action {
     Watch {
         #[command(flatten)]
         keys: Selection,
-        /// Also print `start of snapshot`, `stale` when the node's map may be out of date, and `fresh` when it has caught up
+        /// Also print `start of snapshot`, `stale` when the node's map may be out of date, and `fresh` when it no longer is
         #[arg(long)]
         freshness: bool,
     },
     /// Print the keys and their exact values as JSON lines for `import`, without the ephemeral ones
     ///
-    /// The export fails if the node may lack keys because it is not synchronised, is full, or is cut off from the majority of its cluster.
+    /// The export fails if the node may lack keys because it is not synchronized, is full, or is cut off from the majority of its cluster.
+    ///
+    /// It also fails on a lagging replica, and until a node has fetched the writes that it missed in an outage.
+    /// --allow-stale exports anyway. At the beginning and the end of an outage, an export can succeed although it is
+    /// marked as stale; --refuse-stale prevents that.
+    ///
+    /// A minority does not know that it is cut off if it has forgotten the others and has no --expected-size. A node of
+    /// an overlay knows it only if it reaches no other node.
+    ///
+    /// The output of a failed or interrupted export ends within an entry, which `import` refuses. Wrong usage, a full
+    /// disk or SIGKILL can still leave a file that is empty or cut between two lines.
     Export(Export),
     /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
     ///

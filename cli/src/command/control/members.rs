@@ -44,6 +44,9 @@ pub(crate) struct Arguments {
 #[derive(Subcommand)]
 enum Action {
     /// Mark failed members as having left, on all nodes, so that confirmations no longer wait for them
+    ///
+    /// Forgetting does not lower --expected-size, and a member that is still running joins again. The command also
+    /// forgets a member that `status` names as absent; repeat it on any node that still names that member.
     Forget {
         /// The name or the address of the failed member
         #[arg(value_name = "NAME|ADDRESS", required_unless_present = "failed")]

@@ -48,7 +48,7 @@ pub(crate) struct Arguments {
     /// Publish each line of standard input as a message; with a requirement, each is confirmed before the next
     #[arg(long, conflicts_with_all = ["message", "file"])]
     lines: bool,
-    /// Do not wait for slow subscribers; a subscriber that is behind by the node's --lag-allowance misses messages
+    /// Do not wait for lagging subscribers; a subscriber that lags by the node's --lag-allowance misses messages
     #[arg(long)]
     skip_lagging: bool,
     #[command(flatten)]

@@ -29,6 +29,9 @@ use crate::command::support::output::{self, Output, log_info, writable};
 ///
 /// Equal replies are printed once, with the members that gave them. The local node is asked, too.
 ///
+/// Without --json, the command keeps each distinct reply in memory. --refuse-stale refuses a query only if the node is
+/// stale when the query arrives; if the node turns stale later, the query runs, and its result is marked.
+///
 /// Exit codes: 0 each member has replied; 1 all have answered, but one with an error, or that it has no handler; 2 an
 /// error, or no member matches; 4 a member is silent, and may have run its handler.
 #[derive(Args)]

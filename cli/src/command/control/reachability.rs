@@ -25,6 +25,12 @@ const SHOWN: usize = 10;
 /// All members probe each other for four seconds, and the conclusion names the links that are blocked, lose datagrams, or drop long
 /// ones. In a cluster of over 64 members, each run tests a sample. A matrix follows for up to ten members.
 ///
+/// A member sends 40 probes on each link, which takes at most about 1 Mbit/s and never causes a suspicion. The test finds a single
+/// link that loses about a fifth of its datagrams, and a member or a zone that loses 5 %. Over TCP, the kernel repairs losses, so the
+/// test misses a lossy link.
+///
+/// A member takes part in one test at a time. An overlay refuses the test.
+///
 /// Exit codes: 0 no fault was found; 1 a link has a fault, a member is silent or busy with another test, or the node cannot join or
 /// misses members; 2 an error.
 #[derive(Args)]

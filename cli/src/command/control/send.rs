@@ -32,6 +32,10 @@ use crate::command::support::signals::exit_on_signal;
 /// The message is sent through a running node of this user, or with --via by a temporary client. Delivery is always
 /// confirmed with --via; otherwise only if a flag states a delivery requirement, such as --share.
 ///
+/// If you send often, use a running node: each client counts as a new sender, and a cluster tracks at most 6,000
+/// clients, each for 30 minutes by default. A message that the node has not accepted is withdrawn when the command
+/// exits.
+///
 /// Exit codes: 0 each message met the requirement, or without one, the node has accepted them; 1 timed out, and too
 /// many members have failed, left or skipped a message; 2 an error, or the node's member list may be incomplete; 4
 /// timed out, and a message may still spread.

@@ -29,7 +29,7 @@ const SLOW: Duration = Duration::from_secs(2);
 ///
 /// Each message is a line: its topic, a tab and its payload, with control characters replaced; --json has the exact
 /// bytes. Every message that is published after the line `subscribed` on standard error is printed, or reported as
-/// missed. A slow reader slows the publishers of these topics.
+/// missed. A lagging reader slows the publishers of these topics.
 ///
 /// Exit codes: 0 the node has shut down, or the output was closed; 2 an error, or messages may be missing at the end.
 #[derive(Args)]

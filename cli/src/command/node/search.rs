@@ -29,6 +29,9 @@ use crate::command::support::{client, search_text};
 
 /// Search the titles that the nodes of a cluster share, and print the results as they arrive
 ///
+/// Nodes share titles with `run --share`. Matching ignores case and Unicode normalisation, but not accents. Each node
+/// returns its first eight matches. Queries and results are not retransmitted, so a search can miss nodes.
+///
 /// Exit codes: 0 results were found, 1 no results, 2 an error, such as an unreachable cluster.
 #[derive(Args)]
 pub(crate) struct Arguments {

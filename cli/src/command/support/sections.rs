@@ -46,7 +46,7 @@ const OPTIONAL: [(&str, Replay); 8] = [
 
 /// Describes the parts of a node that are never recorded.
 pub(crate) const UNRECORDED: &str =
-    "retransmission, encryption, and the other parts that docs/agent/troubleshooting.md lists";
+    "retransmission, encryption, and the other parts that docs/reference/formats.md lists";
 
 #[derive(Serialize)]
 pub(crate) struct Report {

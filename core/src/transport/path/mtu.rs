@@ -3,6 +3,10 @@
 //!
 //! There is no timer: a probe only ever follows data, so an idle path sends none.
 //!
+//! A path is probed once 8.8 kB are in flight, for MTUs of 9,000, 8,500 and 3,900 bytes. It sends
+//! no large packet while its congestion window is below 35 kB. If no probe fits, the interval
+//! between probes grows to 200 s.
+//!
 //! A probe can succeed on a path that passes only some large packets, such as a bond of links with
 //! different MTUs. So a newly confirmed size is on *trial*. A loss during the trial is blamed on the
 //! size, and each failed trial in a row makes the next probe wait four times as long.

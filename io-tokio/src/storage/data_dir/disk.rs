@@ -1,5 +1,20 @@
 //! Commits to one file of the data directory, and rewrites the file if it is removed, replaced or
 //! damaged. Everything here blocks.
+//!
+//! The file is checked around each commit, every second, and when the node stops. The check
+//! compares the inode, the length, the header and the time of modification. If only the time
+//! differs, all checksums are verified. A file that fails the check, or on which redb fails or
+//! panics, is replaced atomically, which needs space for a second file. A removed directory or lock
+//! file is created and locked again. If another node has taken the directory meanwhile, this node
+//! refuses writes until the directory is free.
+//!
+//! Each new attempt after a failure reads or writes the whole file. The pause between attempts
+//! therefore doubles from 1 to 30 seconds, and is 30 seconds on a full disk. On Unix, the pause
+//! ends within a second when space is freed.
+//!
+//! Damage that leaves no trace in the metadata, such as a bad sector, may go unnoticed until the
+//! next start, which refuses the file. So may another program's write that coincides with a commit.
+//! With `panic = "abort"`, a panic of redb ends the process.
 
 use std::fs::{File, TryLockError};
 use std::io;

@@ -32,6 +32,9 @@ pub(super) struct Delete {
     #[arg(required_unless_present = "everything")]
     key: Option<String>,
     /// Delete the keys that `kv list KEY` prints, and say how many; KEY must not be empty
+    ///
+    /// The node deletes only the keys that it can see, so hidden ephemeral entries and keys that have not arrived yet
+    /// survive.
     #[arg(long)]
     prefix: bool,
     /// Delete all keys of the map

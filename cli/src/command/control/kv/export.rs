@@ -24,6 +24,10 @@ pub(super) struct Export {
     #[command(flatten)]
     keys: Selection,
     /// Read this data directory, or this copy of its map.redb, without a node and without changing it
+    ///
+    /// The file may be one that a crash has left. A damaged file is refused, and so is the file of a running node. A
+    /// replica that was full, or never synchronized, needs --allow-stale. The command cannot tell how current the file
+    /// is.
     #[arg(long, value_name = "PATH", conflicts_with = "refuse_stale")]
     data_dir: Option<PathBuf>,
     /// Succeed even if the whole map has no key to export

@@ -12,6 +12,9 @@ use crate::command::support::search_text::{DEGREE, TTL};
 #[derive(Args)]
 pub(super) struct ModeFlags {
     /// How to search: flood all nodes within --ttl hops, flood expanding rings, or send a few random walks
+    ///
+    /// A flood is fast, but sends many messages. Rings are cheap for titles that many nodes have. Walks have a fixed
+    /// cost, but find only such titles.
     #[arg(long, value_enum, default_value = "flood")]
     mode: Kind,
     /// The maximum number of hops of the query, from 1 to 16; with flood or rings [default: 7]

@@ -16,6 +16,9 @@ use crate::command::support::parse::{number, whole};
 #[derive(Args)]
 pub(super) struct QualityFlags {
     /// Find at least this share of the nodes that have a match; this chooses --ttl and --degree
+    ///
+    /// It needs --size and --replicated. The command chooses the cheapest flood that achieves the recall, and refuses
+    /// the search if there is none.
     #[arg(
         long,
         value_name = "SHARE",

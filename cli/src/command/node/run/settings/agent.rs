@@ -30,15 +30,24 @@ pub(super) struct AgentSettings {
     ///
     /// With a token, all requests but the health probes need one.
     ///
+    /// The default is the token in the environment variable RUMORMILL_HTTP_TOKEN. A reload that replaces a token
+    /// disconnects the streams that used the old one. Removing the last token needs a restart.
+    ///
     /// Without a token, --http must be a loopback address. A node with a key then serves only the probes and the metrics, and a node without a key also serves reads.
     #[arg(long, value_name = "FILE", help_heading = HTTP)]
     pub(super) http_token_file: Option<PathBuf>,
     /// A file with a second token, which permits only reads
     ///
     /// Give it to Prometheus, and to those who only look at the status page.
+    ///
+    /// The default is the token in the environment variable RUMORMILL_HTTP_READ_TOKEN. This token does not permit
+    /// /respond.
     #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
     pub(super) http_read_token_file: Option<PathBuf>,
     /// Refuse to run without a token, also on a loopback address; use it behind a proxy
+    ///
+    /// Without this flag, an agent that has no token only warns when it recognises the requests of a proxy. It cannot
+    /// recognise a plain TCP tunnel.
     #[arg(long, help_heading = HTTP, hide_short_help = true)]
     pub(super) http_require_token: bool,
     /// A host name that the HTTP server accepts besides `localhost` and IP addresses; may be repeated
@@ -56,6 +65,10 @@ pub(super) struct AgentSettings {
     /// error, warn, info, debug or trace [default: warn]
     ///
     /// The level may also be a filter by target, such as warn,rumormill_tokio=debug. With --log-format, the default is info.
+    ///
+    /// The variable RUMORMILL_LOG applies if the level is set nowhere else. Logging never blocks the node: when 1 MiB
+    /// of output is waiting, further lines are dropped and counted. A panic is logged as an error, and RUST_BACKTRACE=1
+    /// adds a backtrace.
     #[arg(long, value_name = "LEVEL", help_heading = DIAGNOSTICS)]
     pub(super) log_level: Option<String>,
     /// Log with timestamps and levels
@@ -73,6 +86,9 @@ pub(super) struct AgentSettings {
     #[arg(help_heading = DIAGNOSTICS, hide_short_help = true)]
     pub(super) print_messages: Option<bool>,
     /// Record a trace for `replay`, and write it to this file at shutdown
+    ///
+    /// The node keeps the trace in memory until then, so a crash loses it. A trace contains messages, queries and the
+    /// map in plain text, but no encryption key.
     #[arg(long, value_name = "FILE")]
     #[arg(help_heading = DIAGNOSTICS, hide_short_help = true)]
     pub(super) record: Option<PathBuf>,
@@ -93,6 +109,12 @@ pub(super) struct AgentSettings {
     pub(super) loss: Option<u32>,
 
     /// Make the names of the files below this directory searchable by other nodes
+    ///
+    /// The agent never reads the contents of the files. It scans the directory again a minute after each scan, hidden
+    /// files included.
+    ///
+    /// A scan skips and counts symbolic links, special or unreadable files, names that are not UTF-8, paths over 128
+    /// bytes, and anything beyond 16 levels or 50,000 files.
     #[arg(long, value_name = "DIR")]
     #[arg(help_heading = SEARCH, hide_short_help = true)]
     pub(super) share: Option<PathBuf>,

@@ -19,7 +19,18 @@ use crate::command::node::run::printer::Form;
 ///
 /// The agent also broadcasts each line of its standard input, and prints the broadcasts that it receives.
 ///
+/// It keeps running at the end of its input. The lines `/find WORDS`, `/size` and `/value NUMBER` are commands; a
+/// leading space sends such a line as text. Other lines that start with / are refused in a terminal, and sent from a
+/// pipe. Control characters are replaced in the output; --events has the exact bytes.
+///
+/// When the reader of its output exits, the agent leaves the cluster and exits with 2. It warns and discards the
+/// messages instead if it has a data directory, handlers or HTTP, if that pipe is also its standard error, or if the
+/// output is a file or a socket.
+///
 /// Each setting has an environment variable, such as RUMORMILL_DATA_DIR; commas separate the items of a list.
+///
+/// A list in a variable replaces the list in the file, and only a list may be empty. Unknown variables are ignored,
+/// since Kubernetes sets some with this prefix.
 ///
 /// A flag overrides its variable, and a variable overrides the file. A TIME has a unit, as in 500ms, 10s or 2m.
 #[derive(Clone, Args)]
@@ -29,10 +40,18 @@ pub(crate) struct Arguments {
     ///
     /// The keys of the file are the flags under the headings below, with _ instead of -. A flag that may be repeated takes a list.
     ///
+    /// An unknown key is an error. Relative paths start at the working directory, except those of handlers.
+    ///
     /// Each `[[handler]]` table names a program that handles queries, topics, keys or membership events.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Validate the settings and the files that they name, and exit
+    ///
+    /// The check changes nothing, and takes no lock. It names environment variables that may be misspelt.
+    ///
+    /// It fails if the data directory is on a read-only file system, or if the stored map is damaged or belongs to
+    /// another cluster. It only warns if this user cannot create or open the directory. It does not read the map of a
+    /// running node.
     #[arg(long)]
     pub(in crate::command::node::run) check_config: bool,
     /// With --check-config: print the effective settings without secrets, as a configuration file

@@ -39,6 +39,17 @@ pub(super) struct NodeFlags {
     /// An IP address or a host name with or without a port, an interface, or a subnet. A host name is resolved at the start.
     ///
     /// The default is the address of --bind. If that is a wildcard, the node chooses the address with a route to the seeds, or the host's only address.
+    ///
+    /// If several addresses fit, the node waits up to ten seconds for the names of its seeds to resolve. It prefers an
+    /// address that leads to the seeds, then one that is not link-local, and then IPv4. If the choice is still
+    /// ambiguous, the node does not start.
+    ///
+    /// A name is an interface if the host has an address on such an interface. Otherwise it is a host name, which must
+    /// have one usable address. Its loopback addresses count only for a node that listens on the loopback.
+    ///
+    /// A node that has chosen its address moves to another one if the host loses that address. It also moves if it has
+    /// met no member, and only another address has a route to its seeds, as after a start before DHCP. Without seeds,
+    /// name the interface instead. With --json or --record, the agent exits instead of moving.
     #[arg(long, value_name = "ADDRESS", help_heading = CLUSTER)]
     advertise: Option<String>,
     /// A seed: a node through which to join; may be repeated
@@ -46,6 +57,16 @@ pub(super) struct NodeFlags {
     /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). A seed without a port takes the port of --bind. --peer is an earlier name of this flag.
     ///
     /// file:/PATH names a file with one seed in each line. The node notices when that file changes.
+    ///
+    /// In that file, # begins a comment. If the file is missing, empty or malformed, the node warns, and keeps the
+    /// previous seeds. --check-config does not read the file.
+    ///
+    /// dnssrv+NAME@IP:PORT selects a DNS server. Every target is a seed, whatever its priority. The node repeats the
+    /// lookup at least once a minute. It asks over TCP, since an answer over UDP may be shortened, and falls back to
+    /// UDP after three seconds.
+    ///
+    /// A seed may be a virtual address, such as that of a load balancer. The node then talks to the member that answers
+    /// there at that member's advertised address, so firewalls must let replies from that address pass.
     #[arg(long, alias = "peer", value_name = "HOST:PORT", value_parser = parse::seed)]
     #[arg(help_heading = CLUSTER)]
     join: Vec<String>,
@@ -67,6 +88,10 @@ pub(super) struct NodeFlags {
     /// The cluster then recovers by itself when crashed members have taken its majority away. Set this on all members.
     ///
     /// Either value implies --replace-crashed and a --member-retention of 2m, unless these are set.
+    ///
+    /// With complete-seeds, the list must never be more than 45 s out of date. No member is forgotten by the list while
+    /// a lookup fails, while SRV records come only over UDP, or while the list lacks a live member. `status` names the
+    /// cause.
     #[arg(long, value_name = "SEEDS", value_parser = schedulers())]
     #[arg(help_heading = CLUSTER, hide_short_help = true)]
     scheduler: Option<Scheduler>,
@@ -98,6 +123,12 @@ pub(super) struct NodeFlags {
     /// The availability zone, rack or site, such as eu-west-1a
     ///
     /// Bulk traffic of broadcasts, topics and the map enters each other zone once. The name has at most 63 characters.
+    ///
+    /// A name consists of letters, digits, -, _ and dots. All nodes without a zone count as one zone. An overlay has no
+    /// zones.
+    ///
+    /// A new node copies the map from its own zone, if a member there offers a copy within one probe interval.
+    /// Occasional broadcasts ignore zones.
     #[arg(long, value_name = "NAME", help_heading = NODE)]
     zone: Option<String>,
     /// This node's input to the cluster-wide mean, minimum and maximum, from -1e12 to 1e12 [default: 0]
@@ -107,6 +138,15 @@ pub(super) struct NodeFlags {
     /// Store the map and the members here
     ///
     /// A restart then loses nothing, and needs no seed. The directory is created if necessary.
+    ///
+    /// To rejoin without a seed, each node needs a name or a fixed address, and at least one member needs a fixed
+    /// address. A node that finds the directory of another node keeps the map, but drops the remembered members.
+    ///
+    /// The node does not start if another node uses the directory, or if the map is damaged or belongs to another
+    /// --label. While a commit hangs, the node accepts writes until 32,768 further keys have changed.
+    ///
+    /// map.redb may be a symbolic link into a directory that the node can write. The node does not follow a link that
+    /// changes while it runs.
     #[arg(long, value_name = "DIR", help_heading = NODE)]
     data_dir: Option<PathBuf>,
     /// Permit a start without --data-dir; stopping all nodes then erases the map
@@ -119,6 +159,8 @@ pub(super) struct NodeFlags {
     /// Take over a --data-dir that was copied from the cluster with this label
     ///
     /// The node keeps the map, stores it under its own --label, and drops the remembered members. The two labels must differ.
+    ///
+    /// At later starts, the setting has no effect.
     #[arg(long, value_name = "LABEL", help_heading = NODE, hide_short_help = true)]
     adopt_data_from: Option<String>,
     /// The size beyond which the map refuses writes, such as 64MiB or 2GB [default: 512MiB]
@@ -127,7 +169,7 @@ pub(super) struct NodeFlags {
     #[arg(long, value_name = "SIZE", value_parser = parse::size)]
     #[arg(help_heading = NODE, hide_short_help = true)]
     map_capacity: Option<u64>,
-    /// How far a subscriber may fall behind the others before publications of this node wait for it [default: 8MiB]
+    /// How far a subscriber may lag before publications of this node wait for it [default: 8MiB]
     #[arg(long, value_name = "SIZE", value_parser = parse::size_or_zero)]
     #[arg(help_heading = NODE, hide_short_help = true)]
     lag_allowance: Option<u64>,
@@ -179,6 +221,8 @@ pub(super) struct NodeFlags {
     /// How a node with a key uses it [default: require]
     ///
     /// To encrypt a running cluster, go through the stages in order. Finish each stage on all nodes before you begin the next.
+    ///
+    /// A key rotation needs at least prefer. Handlers need require, or --insecure.
     #[arg(long, value_name = "STAGE", value_parser = stages())]
     #[arg(help_heading = ENCRYPTION, hide_short_help = true)]
     encryption: Option<Encryption>,
@@ -192,18 +236,40 @@ pub(super) struct NodeFlags {
     /// Use mutual TLS over TCP, with the certificate and its intermediate CAs in this PEM file
     ///
     /// Mutual TLS also needs --tls-key, --tls-ca and --tls-name. The files are read again when they change.
+    ///
+    /// The certificate needs the extended key usages serverAuth and clientAuth. That of a client, such as `send --via`,
+    /// needs only clientAuth. A node whose certificate has expired or is revoked is not ready.
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     tls_cert: Option<PathBuf>,
     /// The PEM file with the private key of the certificate
+    ///
+    /// The key is in the format PKCS#8, PKCS#1 or SEC1, without a passphrase. It may be P-256, P-384, Ed25519, or RSA
+    /// with 2048 to 4096 bits; the key of a CA may have 8192 bits. P-521 and RSA-PSS are not supported. An
+    /// elliptic-curve key must name its curve, for which LibreSSL needs `-pkeyopt ec_param_enc:named_curve`.
+    ///
+    /// Give the file the mode 0600. Its group may read it if the node does not run as its owner, or if root owns it
+    /// with the mode 0440.
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     tls_key: Option<PathBuf>,
     /// The PEM file with the certificates of the trusted CAs
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     tls_ca: Option<PathBuf>,
     /// The DNS name or SPIFFE URI that every certificate needs; may be repeated
+    ///
+    /// Any one of the names suffices. Wildcards do not match.
     #[arg(long, value_name = "NAME", help_heading = TLS, hide_short_help = true)]
     tls_name: Vec<String>,
     /// The revocation lists: one from each root and intermediate CA
+    ///
+    /// If the file lacks the list of a CA, the node warns, and keeps an earlier list of that CA in memory. Without an
+    /// earlier list, the node refuses the certificates of that CA, and does not start if its own is among them.
+    ///
+    /// If an intermediate CA is not in --tls-ca, only the nodes with a certificate from that CA warn that its list is
+    /// missing.
+    ///
+    /// These rules also hold for each partition of a list that is divided by distribution points, but a node warns only
+    /// of a partition that it has seen before. If partitions replace a complete list, the node keeps that list for the
+    /// certificates that no partition covers, and warns until it restarts.
     #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
     tls_crl: Option<PathBuf>,
 
@@ -247,12 +313,24 @@ pub(super) struct NodeFlags {
     #[arg(help_heading = NETWORK, hide_short_help = true)]
     max_datagram: Option<usize>,
     /// Never exceed --max-datagram, even if the path to a member carries jumbo frames
+    ///
+    /// By default, a node over UDP on Linux discovers the MTU of each path that carries bulk data, and then sends that
+    /// data in datagrams of up to 9,000 bytes. Both ends must take part, and the paths of a cluster may differ.
+    ///
+    /// Failure detection, handshakes and retransmissions never use large datagrams, so nothing is lost if an MTU
+    /// shrinks.
     #[arg(long, help_heading = NETWORK, hide_short_help = true)]
     no_mtu_discovery: bool,
 
     /// Keep a partial view (CYCLON) instead of the full member list, for more than 5000 nodes
     ///
     /// Set it on all nodes or on none.
+    ///
+    /// Give each node several seeds. Message loss can split an overlay, and its parts find each other again only
+    /// through a seed, or through one of the 64 failed peers that each node retries. A seed handles 64 joins at a time.
+    ///
+    /// A broadcast waits only for each node's children in its tree, for at most --stall-timeout, and each node stores 8
+    /// MiB of messages. A member can therefore miss messages, which it reports.
     #[arg(long, help_heading = OVERLAY, hide_short_help = true)]
     overlay: bool,
     /// With --overlay: the cluster size to assume until there is an estimate [default: 1000]
