@@ -17,7 +17,7 @@
 //!
 //! # Join a cluster with tokio
 //!
-//! [`Cluster`] is a handle to a node that runs in a background task.
+//! [`Cluster`] is a handle to a node that runs in a background task. The guide is `docs/service/README.md`.
 //!
 //! ```no_run
 //! # #[cfg(feature = "node")]

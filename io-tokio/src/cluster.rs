@@ -78,7 +78,8 @@ pub use crate::net::tls;
 /// The flush timeout of [`Cluster::leave`]: twice the default stall timeout.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background.
+/// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background,
+/// provided that the runtime lives long enough.
 ///
 /// Most programs need only these ten methods:
 ///
@@ -212,6 +213,10 @@ impl Cluster {
     /// every matching member, whether it is returned or not. A member that is still running rejoins
     /// by itself.
     ///
+    /// Forgetting does not lower the [expected size](Config::expected_size) for confirmations. Each
+    /// node keeps its own record of [absent](Diagnostics::absent_members) members, so repeat the
+    /// call on a node that has missed it.
+    ///
     /// # Errors
     /// If there is no such member, or only a live one.
     pub fn forget(&self, member: impl Into<queries::Callee>) -> Result<Vec<Member>, ForgetError> {
@@ -268,8 +273,26 @@ impl Cluster {
         metrics
     }
 
-    /// Whether the node has joined, has copied the map, and still reaches its cluster: the answer to a
-    /// readiness probe. [`Endpoint::readiness`] has the rules.
+    /// Whether the node has joined, has copied the map, and still reaches its cluster: the answer
+    /// to a readiness probe. A rolling update that waits for it loses no keys.
+    ///
+    /// The node waits for the map only while a copy can come. A client and a replica without
+    /// capacity for the map do not wait. A node below a majority of the [expected
+    /// size](Config::expected_size) waits only for what its neighbours have.
+    ///
+    /// A node that is alone is ready if it has no seeds, or if all other members have left.
+    /// [`ClusterBuilder::join`] says how long such a founder waits first.
+    ///
+    /// A node stops being ready in these cases, among others:
+    ///
+    /// - All other members have failed.
+    /// - No member has replied for 16 probe intervals, and for at least 5 s.
+    /// - The process was paused for that long, and has not refreshed its member list yet.
+    /// - The other members cannot reach its advertised address. An overlay only logs that.
+    /// - Its own TLS certificate is revoked or has expired.
+    ///
+    /// A ready node can still be [stale](Self::freshness), for example on the smaller side of a
+    /// partition.
     ///
     /// # Errors
     /// The reason why it is not ready.
@@ -305,11 +328,12 @@ impl Cluster {
         self.shared.wait(|state, _| Some(readiness(&state.endpoint)).filter(is_final)).await
     }
 
-    /// Checks whether the [member list](Self::members) is up to date, as far as the node can tell.
+    /// Checks whether the [member list](Self::members) is fresh, as far as the node can tell.
     /// Key owners and query recipients are derived from this list. The map has [its own
     /// check](map::Map::freshness), which includes this one.
     ///
-    /// `Ok` means that the node knows of no problem. It takes some probe intervals to notice one.
+    /// `Ok` means that the node knows of no problem. [`Stale`] has the causes, and says what a node
+    /// cannot know.
     ///
     /// # Errors
     /// The reason why the node's answers may be stale.
@@ -383,23 +407,65 @@ impl Cluster {
         self.shared.lock().endpoint.take_trace()
     }
 
-    /// Leaves the cluster gracefully, and stops the node for all clones. For up to ten seconds, the
-    /// node flushes what it has sent and [drains](placement::Placement::drain) its shards. Then it
-    /// announces its departure, which takes up to 2 s more. Once polled, the departure goes on even if
-    /// the future is dropped.
+    /// Leaves the cluster gracefully, and stops the node for all clones. Call it before the program
+    /// exits. Once polled, the departure goes on even if the future is dropped.
     ///
-    /// The flush takes longer while shards are moving, or a [lagging](Config::lag_allowance)
-    /// subscriber is catching up. Shards that no member takes are
-    /// [stopped](placement::ShardState::stop_as_last_holder).
+    /// The node first *flushes*, for up to ten seconds. It waits for the live members to
+    /// acknowledge its broadcasts, writes and publications, and
+    /// [drains](placement::Placement::drain) its shards. It also waits for a member that is copying
+    /// its map, and for running query handlers. A handler that awaited this call would thus wait
+    /// for itself, so it should spawn the call instead.
     ///
-    /// The flush also waits for running query handlers. A handler that awaited this call would thus
-    /// wait for itself, so it should spawn the call instead.
+    /// The node then announces its departure to every live member, which takes up to 2 s more. A
+    /// member that is cut off for all that time learns of the departure by gossip, or declares the
+    /// node failed.
     ///
-    /// If the last changes of the map could not be stored, its [status](map::Map::status) has a `store_error` afterwards.
+    /// # When it takes longer
+    ///
+    /// In three cases, the flush goes on beyond the ten seconds. For a firm deadline, use
+    /// [`leave_within`](Self::leave_within).
+    ///
+    /// | the node waits while | it gives up |
+    /// |---|---|
+    /// | shards are moving | after 30 s without progress, or after 30 probe intervals if that is longer |
+    /// | a [lagging](Config::lag_allowance) subscriber reads its publications | when the subscriber stops answering, or has acknowledged nothing for two minutes |
+    /// | another replica of the map lacks writes, and only this replica has every write | when those members fail, when no member has fetched from it for two minutes, or after an hour |
+    ///
+    /// Give the process a grace period that covers these waits. Kubernetes' default of 30 s is too
+    /// short if the new owner of a shard is unreachable. If the process is killed first, a lagging
+    /// subscriber loses the buffered messages without a reported gap.
+    ///
+    /// # Shards
+    ///
+    /// Your functions can make calls and queries until the last shard has stopped. The node then
+    /// redirects calls to the new holders for one probe interval.
+    ///
+    /// Progress is a transfer that advances, or a successful `start`, `merge` or `stop`. Calls,
+    /// errors and repeated attempts to move one shard are no progress. When the node gives up, it
+    /// cancels the functions that hang. Shards that no member takes are [stopped as their last
+    /// holder](placement::ShardState::stop_as_last_holder).
+    ///
+    /// # The map
+    ///
+    /// The node does not wait for a member that has been declared failed. A node that knows no
+    /// other live member leaves at once, and its keys remain only in its [data
+    /// directory](ClusterBuilder::data_dir). If the last changes could not be stored there, the
+    /// map's [status](map::Map::status) has a `store_error` afterwards.
     ///
     /// # Errors
-    /// The messages, writes, publications and shards that may be lost; see [`Endpoint::flushed`]. The node has
-    /// stopped nevertheless.
+    /// The messages, writes, publications and shards that may be lost. The node has stopped
+    /// nevertheless. The call succeeds if all of this holds:
+    ///
+    /// - Every live member has received the node's messages, or has reported them as missed.
+    ///   Members that joined after the last message do not count. In an overlay, only the node's
+    ///   children in its broadcast tree count. If the node never joined, no acknowledgement counts.
+    /// - Another member has the node's writes, or its own disk. No member still needs its replica.
+    /// - The subscribers have its publications.
+    /// - Other members have taken its shards.
+    ///
+    /// It is no error to be the last member with its messages and writes, or the last participant
+    /// of a placement whose shards have stopped in good order. [`unflushed`](Self::unflushed) has
+    /// the details in any case.
     pub async fn leave(&self) -> Result<(), LeaveError> {
         self.drain_and_leave(FLUSH_TIMEOUT).await
     }
@@ -415,8 +481,16 @@ impl Cluster {
         self.shared.lock().endpoint.flushed()
     }
 
-    /// As [`leave`](Self::leave), with a firm timeout. The flush ends on time even if shards are still moving, or a
-    /// subscriber is still catching up.
+    /// As [`leave`](Self::leave), with a firm timeout. The flush and the announcement end on time.
+    /// The call may follow `leave`, for example at a second Ctrl-C. **Shards that have not moved by
+    /// then are lost, unless the application stores them.**
+    ///
+    /// - Handovers go on until the deadline, at which functions that hang are cancelled.
+    /// - The shards that have not begun to move are [stopped as their last
+    ///   holder](placement::ShardState::stop_as_last_holder) in the last fifth of `timeout`, or in
+    ///   the last 5 s if that is shorter.
+    /// - About 2 s before the deadline, the node sends its buffered publications even to a
+    ///   subscriber that has paused them, unless that subscriber has a memory limit.
     ///
     /// # Errors
     /// All that may be lost.

@@ -50,7 +50,9 @@ const MAX_DATAGRAM_TAG: &str = "max-datagram";
 /// The settings of a node. The defaults are those of `rumormill run`.
 ///
 /// `label`, `max_datagram` and the presence of `overlay` must be the same on all nodes: the
-/// handshake fails otherwise, and names the setting. Everything else may differ.
+/// handshake fails otherwise, and names the setting. Everything else may differ. However, the node with the
+/// smallest `map_capacity` is the first to run out of space, the shortest `member_retention` applies to the
+/// whole cluster, and `encryption` and `forward_secrecy` must be changed in stages.
 ///
 /// With serde, every field is optional, and a duration is a text such as `"500ms"` or `"1.5s"`.
 ///
@@ -82,6 +84,14 @@ pub struct Config {
     /// The name of this node on the member list. Default: none.
     pub name: String,
     /// The tags of this node. Together with the name they take at most 200 bytes.
+    ///
+    /// The node uses the bytes that remain to announce its release and its zone, so keep name, tags
+    /// and zone within 160 bytes. A member that announces no release takes part in every service,
+    /// but goes without large batches, relaying and MTU discovery.
+    ///
+    /// Tags spread by the gossip of the failure detector, so they do not suit values that change
+    /// often. If each of 100 members changes a tag every 5 s, a node sends twelve times the payload
+    /// of all changes, and a change takes up to 11 s.
     pub tags: BTreeMap<String, String>,
     /// The availability zone, rack or site of this node: up to 63 letters, digits, `-`, `_` and
     /// `.`. Default: none.
@@ -97,6 +107,16 @@ pub struct Config {
     /// How often the node probes a member. The preset's other timeouts scale with it. Default: that
     /// of the preset. In an overlay, a node with a longer interval than the others gets no size
     /// estimate.
+    ///
+    /// The following times hold for the default preset. On average, a crashed member is probed
+    /// within one interval. Among `n` members, it is declared failed 5 + ⌊log₄ `n`⌋ intervals after
+    /// that probe. A member that pauses for less than 4 + ⌊log₄ `n`⌋ intervals is not declared
+    /// failed. So a longer interval tolerates longer pauses, but detects crashes later.
+    ///
+    /// When many members fail at once, detection takes 10 to 20 intervals among 512 members, and
+    /// about 10 more for each further 512. It takes up to 40 intervals when about half of the
+    /// members fail, and up to 60 on a node that hears from no member at all. A node that joins
+    /// meanwhile copies a list with the crashed members, and has to detect them, too.
     #[serde(with = "duration::optional")]
     pub probe_interval: Option<Duration>,
     /// How often the node compares message digests with a neighbour. Default: 500 ms.
@@ -124,12 +144,43 @@ pub struct Config {
     /// A value below the default has two further effects. The retention timer runs only while the
     /// node sees a majority. When the timer expires, the member is
     /// [forgotten](super::Endpoint::forget) on all nodes.
+    ///
+    /// With any value, failed members expire only on a node whose live members are a majority: of
+    /// its list, or of the most members that were live at once. So the smaller side of a partition
+    /// never takes itself for the cluster, unless members start on that side.
+    /// [`Scheduler::PartialSeeds`] is the exception. Members are dropped earlier if the list is
+    /// full, and new members need their slots.
+    ///
+    /// A node that joins learns how long ago each member failed or left, so members expire at about
+    /// the same time on all nodes. Two timers begin anew at a restart: that of a shortened
+    /// retention, and that of the members which only the data directory remembers.
+    ///
+    /// Nodes keep probing the failed members on their lists, so a partition heals by itself. Once
+    /// both sides have dropped each other, it heals only if they share a seed.
     #[serde(with = "duration::optional")]
     pub member_retention: Option<Duration>,
     /// Declares that a scheduler replaces crashed members under new names. Each member that joins under
     /// a new name then makes the cluster [forget](super::Endpoint::forget) one failed member, provided
     /// that a majority answers the new member. Give all members the same value. Default: a failed
     /// member counts until its retention ends.
+    ///
+    /// **The premise is that a replaced member is really gone.** If it was only cut off, it misses
+    /// messages that were confirmed as having reached all members. It rejoins when it is reachable
+    /// again.
+    ///
+    /// - The new member may join before the failure is declared. It never replaces a member from
+    ///   which it has heard since its join.
+    /// - The majority includes the new member, and refers to `expected_size` if that is larger than
+    ///   the member list. One partition therefore leaves at most one side with a majority, unless
+    ///   members join on the smaller side.
+    /// - A member that restarts under its name, or takes the address of another member, replaces
+    ///   only the earlier process.
+    ///
+    /// **A fast crash loop can cost a small cluster its majority.** A new member acts only once it
+    /// has joined, which takes about two probe intervals, and the crash is detected, which takes
+    /// about ten. If the new member crashes sooner, both count as failed. So let the scheduler wait
+    /// 15 probe intervals before it starts a replacement. If it cannot, set
+    /// [`scheduler`](Self::scheduler).
     pub replace_crashed: bool,
     /// Declares that a scheduler starts and stops the members, and that none returns with its disk. The
     /// cluster then recovers by itself when crashed members have taken its majority away. Give all members
@@ -235,6 +286,22 @@ pub struct Config {
     /// start. A confirmed message or write does not wait, and neither does a node that sends more than
     /// 4 KiB in a gossip interval. The setting has no effect on topics, with a `memory_limit`, on a
     /// client, or in an overlay.
+    ///
+    /// Nodes may have different values, and the promises of broadcast and the map stay the same.
+    ///
+    /// - A confirmed message, write or publication takes the node's lingering updates with it, and
+    ///   so does a departure. Only earlier updates of the same kind are acknowledged, so a write
+    ///   can still arrive after a confirmed message. If the order matters, confirm the write first.
+    /// - Broadcasts and writes each have the quota of 4 KiB, in which an update counts 32 bytes
+    ///   more than its length. After exceeding it, they linger again once they have stayed below it
+    ///   for 20 intervals.
+    /// - A query, a tag or an unconfirmed publication can overtake an update.
+    /// - One member, the *collector*, gathers the updates. If it crashes, updates are about a
+    ///   second late. If it is overloaded, they are up to 5 s late. Any member can become the
+    ///   collector.
+    /// - Members with a `memory_limit` get each update singly.
+    /// - The metrics count a message as unconfirmed for some seconds after it has arrived, since
+    ///   members acknowledge no single broadcast that lingers.
     #[serde(with = "duration")]
     pub linger: Duration,
     /// Whether the node discovers the MTU of each path with bulk data, and then sends that data in
@@ -282,6 +349,13 @@ pub enum Preset {
 }
 
 /// What the seeds say about the processes that a [scheduler](Config::scheduler) runs.
+///
+/// With either value, a node still needs a majority of [`Config::expected_size`]. Members that have
+/// left lower that floor for reads. With `PartialSeeds`, forgotten members do not, except on a node
+/// that has started since.
+///
+/// A crash loop that is faster than about one crash in 10 s still costs a small cluster its
+/// majority while the loop lasts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -292,11 +366,40 @@ pub enum Scheduler {
     /// A node forgets a failed member that the list lacks, once more than half of the list has answered
     /// that node since the failure. The driver of an [`Endpoint`](super::Endpoint) must answer
     /// [`Event::SeedsWanted`](super::Event::SeedsWanted).
+    ///
+    /// The members that answer must also be a majority of the cluster, or the whole list. The
+    /// addresses of members that were forgotten earlier need not answer. A lost majority is then
+    /// back within 120 s.
+    ///
+    /// **A lost majority stays lost while a listed process is silent**, since that looks exactly
+    /// like a partition. The node's diagnostics name its address as a silent seed. A dead pod that
+    /// stays listed is forgotten only under a majority: by its retention, or by a replacement.
+    ///
+    /// Two sides of a partition can still each have a majority if processes join on the smaller
+    /// side, if the scheduler drops a process that still runs, or if a list is more than 45 s out
+    /// of date. The node guards against incomplete lists as follows, which does not replace the
+    /// premise:
+    ///
+    /// - It forgets a member only if it had known that member for 45 s when the lookup began. It
+    ///   ignores a lookup that takes more than 45 s.
+    /// - It forgets nobody if any lookup fails or is empty. That includes one name in a file, one
+    ///   target of SRV records, and SRV records that came only over UDP.
+    /// - It distrusts a list that lacks itself, or a member that has been live for 45 s. It then
+    ///   forgets nobody by the seeds until the lists have been complete for 45 s, or that member
+    ///   has failed or left. It warns if the omission lasts for 45 s.
+    ///
+    /// A virtual seed does not count as a process. Neither do addresses of a family that no member
+    /// advertises, so a dual-stack name works if all members advertise the same family. While a
+    /// failed member remains, about one node of the cluster looks up the seeds in each probe
+    /// interval.
     CompleteSeeds,
     /// The seeds may lack processes. The retention then runs even without a majority, so **a partition
     /// that outlasts the retention can leave two sides with a majority**.
     ///
     /// A paused node counts no time. A lone node counts time only if its `expected_size` is 1.
+    ///
+    /// A lost majority is back within the retention and a minute. Two sides later merge through a
+    /// shared seed, and keep their writes and deletes.
     PartialSeeds,
 }
 

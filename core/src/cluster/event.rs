@@ -83,8 +83,14 @@ pub enum Event {
     /// A suspected or failed member answers again.
     Recovered(Member),
     /// A member has failed, or a new process runs at its address.
+    ///
+    /// Wait a few probe intervals before you act irreversibly on this event. When a partition
+    /// heals, a member of the other side can be declared failed just before its refutation arrives.
     Failed(Member),
     /// A member has left, or a failed one was [forgotten](super::Endpoint::forget).
+    ///
+    /// For a forgotten member, `Failed` comes first, unless this node has missed both the
+    /// announcement and the suspicion, for example during a pause.
     Left(Member),
     /// In an overlay: a shuffle has taken a member out of the partial view. It may still be running.
     Removed(Member),

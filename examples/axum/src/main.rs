@@ -1,5 +1,15 @@
 //! A key-value service for Unix that keeps its data while a scheduler replaces its processes.
-//! docs/service/README.md has the commands.
+//!
+//! In the clone, create a key, list three addresses, and start a process for each:
+//!
+//! ```sh
+//! (umask 077; openssl rand -hex 32 > group.key)
+//! printf '127.0.0.1:720%s\n' 1 2 3 > seeds
+//! NAME=web-1 BIND=127.0.0.1:7201 HTTP=127.0.0.1:8081 SEED="file:$PWD/seeds" cargo run --manifest-path examples/axum/Cargo.toml
+//! ```
+//!
+//! A lone process answers 503. Once two run, `curl -X PUT -d dark 127.0.0.1:8081/kv/theme` gets 200 when all
+//! members that were live at the start of the write have the value.
 
 use std::env;
 

@@ -38,6 +38,24 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 ///
 /// From `try_send` and `try_receive`, these errors mean that one peer is unreachable, and cause no warning:
 /// `HostUnreachable`, `NetworkUnreachable`, `ConnectionRefused`, `ConnectionReset` and `NotFound`.
+///
+/// The errors are counted as `incoming.failures` and `outgoing.failures`. With a closed socket, the
+/// node is stale within about 4 s, and stops being ready within about 16 s.
+///
+/// # What to observe
+///
+/// - An address is only a name that the socket can deliver to. Each node needs its own, with a port
+///   other than 0.
+/// - Over a stream, send the length of each datagram first. When the stream ends, return an error,
+///   not a length of 0.
+/// - If you add a header, leave room for it, and add it on all nodes of the cluster.
+/// - If `readable` takes a datagram from a channel, store it in the socket for `try_receive`.
+/// - Keep the queue of outgoing datagrams short, since the probes of the failure detector wait in
+///   it, too.
+/// - The node does not size the socket's buffers. For its own UDP socket, it asks for 4 MiB in each
+///   direction.
+/// - In a simulator such as turmoil, DNS, the system clock and entropy stay real. So give each node
+///   IP addresses as its seeds, and an address to advertise.
 pub trait DatagramSocket: Send + 'static {
     /// The address at which the socket receives. Other nodes send to it, unless the node
     /// [advertises](crate::cluster::ClusterBuilder::advertise) another.

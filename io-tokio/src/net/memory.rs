@@ -231,7 +231,8 @@ impl MemoryNetwork {
 
     /// Simulates [data directories](crate::cluster::ClusterBuilder::data_dir) in memory, for all
     /// nodes that start after this call. A directory is identified by its path, so a node finds its
-    /// data even after restarting at another address.
+    /// data even after restarting at another address. `data` and `./data` are the same directory, but
+    /// symbolic links and `..` are not resolved.
     pub fn simulate_disks(&self) {
         lock(&self.0).simulates_disks = true;
     }

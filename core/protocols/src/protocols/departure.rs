@@ -21,6 +21,9 @@
 //! This state machine runs next to the membership protocol, which acknowledges the announcements
 //! unless its own node has left. The caller adds the recent departures of other members to each
 //! announcement, since a node that has left no longer gossips.
+//!
+//! A node repeats its announcement every 100 ms, for at most 2 s. Once some member has acknowledged
+//! it, a silent member gets five attempts.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

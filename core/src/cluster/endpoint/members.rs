@@ -220,16 +220,8 @@ impl Endpoint {
         }
     }
 
-    /// Checks that the node has joined, has copied the map, and still reaches its cluster.
-    ///
-    /// A node that is alone is ready if it has no seeds, or if all other members have left. It is
-    /// not ready if the other members have failed. A node that remembers members from an earlier
-    /// run first tries to contact them.
-    ///
-    /// The node waits for the map only while a copy can come. A client and a full replica do not wait.
-    /// A node below a majority of the [expected size](Config::expected_size) waits only for what its
-    /// neighbours have. A lone founder waits six probe intervals for members of an earlier run, unless
-    /// it has a loopback address or an expected size of 1.
+    /// Checks that the node has joined, has copied the map, and still reaches its cluster. The
+    /// rules are those of `Cluster::readiness`.
     ///
     /// # Errors
     /// The reason why it is not ready.
@@ -246,7 +238,7 @@ impl Endpoint {
     /// recipients of queries depend on it. The map has [its own check](Self::map_freshness), which
     /// includes this one.
     ///
-    /// `Ok` means that the node knows of no problem. It takes some probe intervals to notice one.
+    /// `Ok` means that the node knows of no problem. [`Stale`] says what a node cannot know.
     ///
     /// # Errors
     /// The reason why the node's answers may be stale.
@@ -257,15 +249,9 @@ impl Endpoint {
 
 /// # Leaving
 impl Endpoint {
-    /// Leaves the cluster gracefully.
-    ///
-    /// For up to `timeout`, the node waits for the members to acknowledge what it has sent, and hands its
-    /// shards over. It then announces its departure, which can take 2 s more.
-    ///
-    /// The node stays beyond the timeout while shards are moving, or a subscriber is catching up with
-    /// its publications. A subscriber may be behind by up to the [lag
-    /// allowance](crate::cluster::Config::lag_allowance). A node with the last complete replica of the map
-    /// also stays while another one catches up.
+    /// Leaves the cluster gracefully. The rules are those of `Cluster::leave`, with `timeout` in
+    /// place of its ten seconds. So the node stays beyond the timeout while shards move, or while a
+    /// lagging member fetches what only this node has.
     ///
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
@@ -281,11 +267,10 @@ impl Endpoint {
         self.leave(now, timeout);
     }
 
-    /// As [`leave`](Self::leave), with a firm deadline. It may follow `leave`. **Shards that have not moved
-    /// within `timeout` are lost, unless the application stores them.**
-    ///
-    /// The shards that remain for the last fifth of `timeout`, or the last 5 s if that is shorter,
-    /// are stopped as by their [last holder](crate::cluster::placement::Job::is_last_holder).
+    /// As [`leave`](Self::leave), with a firm deadline. The rules are those of
+    /// `Cluster::leave_within`. **Shards that have not moved within `timeout` are lost, unless the
+    /// application stores them** as their [last
+    /// holder](crate::cluster::placement::Job::is_last_holder).
     pub fn leave_within(&mut self, now: Duration, timeout: Duration) {
         let is_late = self.lifecycle_view().machine.leaving.has_begun();
         let end = now.saturating_add(timeout);
@@ -304,20 +289,11 @@ impl Endpoint {
         }
     }
 
-    /// After [`leave`](Self::leave), checks that none of this node's work may be lost:
-    ///
-    /// - Every live member has received its messages, or has reported them as missed. Members that joined
-    ///   after the last message do not count. In an overlay, only the node's children in its broadcast tree
-    ///   count. If the node never joined, no acknowledgement counts.
-    /// - Another member has its writes, or its own disk. No member still needs its replica.
-    /// - The subscribers have its publications.
-    /// - Other members have taken its shards.
-    ///
-    /// It is no error to be the last member with its messages and writes, or the last participant of a placement whose
-    /// shards have stopped in good order.
+    /// After [`leave`](Self::leave), checks that none of this node's work may be lost. This is the
+    /// result of `Cluster::leave`, which has the conditions.
     ///
     /// # Errors
-    /// All that may be lost.
+    /// The messages, writes, publications and shards that may be lost.
     pub fn flushed(&self) -> Result<(), LeaveError> {
         self.services.flushed(self.lifecycle_view())
     }

@@ -5,6 +5,8 @@
 //!
 //! A member does not fade if this node has forgotten it, or has that decision from a node with the same live
 //! members. Another node may have decided with members of the other side, of which this node has yet to hear.
+//!
+//! A member fades for ten probe intervals.
 
 use alloc::collections::BTreeMap;
 

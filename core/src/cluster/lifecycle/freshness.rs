@@ -19,7 +19,39 @@ use crate::cluster::{Member, Uncertainty};
 /// probe intervals for them to return. That is enough to recall half of the largest cluster.
 const RECOVERY_INTERVALS: u32 = 10;
 
-/// Why a node cannot vouch for its answers: they may lack members, keys or recent changes.
+/// Why an answer is *stale*: it may lack members, keys or recent changes. An answer without such a
+/// cause is *fresh*.
+///
+/// A majority refers to the known members or to the expected size, whichever is larger, without the
+/// members that have left or were forgotten. A node remembers departures beyond the retention, so a
+/// cluster that has scaled down stays fresh. A node that starts later may not know of them, so
+/// lower the expected size when you scale down for good.
+///
+/// # What a node cannot know
+///
+/// A fresh answer can still be out of date:
+///
+/// - A node usually notices its isolation with its first failed probe, and at the latest after 16
+///   probe intervals or 5 s, whichever is longer. It notices a pause of its process at the first
+///   read.
+/// - Nodes that are cut off together notice that by probing a sample of the members. A watch can
+///   then get a few deletes of ephemeral entries before it turns stale.
+/// - The larger side of a partition stays fresh, although it lacks the writes of the smaller side.
+///   When the partition heals, its map is stale only if a failed member returns while the node
+///   repairs its member list.
+/// - A node of an overlay cannot count a majority. It is stale when no neighbour answers.
+///
+/// # After an outage
+///
+/// A node that has reconnected waits up to ten probe intervals for the members that it has lost.
+/// Before its map is fresh again, it compares its replica with one of them. If that member is
+/// fetching missed writes itself, the node goes on with up to two others. The map then has every
+/// write that the whole other side had when the outage ended, on these premises:
+///
+/// - The node has noticed the outage, its side had at most half of the members, and the cluster is
+///   no overlay.
+/// - No other fault interferes, and no member starts or stops meanwhile. If none of the lost
+///   members answers in time, the node compares its replica with any member.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Stale {

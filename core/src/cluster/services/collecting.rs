@@ -13,6 +13,22 @@
 //! | [`complaints`] | collector | decides to resign |
 //! | [`relays`] | collector | plans the route, and demotes slow relays |
 //! | [`sending`] | collector or relay | goes round a silent child, skips a slow one, and detects overload |
+//!
+//! All nodes choose the collector by the same hash, so they need no election. The collector sends
+//! each batch to nine members, down a tree that enters each zone once. Faults have these effects:
+//!
+//! | situation | what happens |
+//! |---|---|
+//! | the collector crashes | Updates are about a second late, and the senders choose the next collector. |
+//! | the collector is slow or loses datagrams | Within 5 s, the senders choose the next collector. They try the first one again after 30 s, and then ever more rarely. |
+//! | the collector's link cannot carry the batches | It refuses updates, which are then up to 5 s late. A sender that two collectors refuse stops lingering until it tries them again. |
+//! | some members cannot reach the collector | Those members use the next collector, and get the batches of the first one through another member. |
+//! | the collector leaves | It first passes on what it holds. |
+//! | a relay crashes | The members behind it fetch the lost batch by anti-entropy, usually within a second. Later batches go round the relay. |
+//! | a relay is slow | The senders behind it complain, and the relay becomes a leaf of the tree. If none of those members lingers, the relay keeps its place. They then get each update late, or by anti-entropy. |
+//! | a member lags behind all senders together | Batches skip that member. Its replica is stale with the cause `lagging` within 3 s, and fetches what it lacks. |
+//!
+//! Anti-entropy may fetch a write from its writer while the write still lingers.
 
 mod choice;
 mod complaints;

@@ -38,6 +38,8 @@ const SECRET_FILES: [&str; 3] = ["key_file", "tls_cert", "tls_key"];
 ///
 /// An unknown key is an error. Do not use `#[serde(flatten)]` on this type, since serde then hides unknown keys from it.
 ///
+/// The library reads none of the agent's environment variables, not even `RUMORMILL_KEY`.
+///
 /// ```
 /// # use rumormill_tokio as rumormill;
 /// use rumormill::cluster::{Cluster, Settings};

@@ -52,6 +52,9 @@ impl<T> Snapshot<T> {
 
     /// Whether the node's member list and its map were [up to date](crate::cluster::map::Map::freshness).
     ///
+    /// A fresh snapshot has each state as it last arrived. A member that returns from a partition
+    /// can show its earlier state for about a second.
+    ///
     /// # Errors
     /// Why members may be missing, or their states outdated. A node that is cut off takes healthy members for failed,
     /// so most applications keep their last fresh snapshot meanwhile.

@@ -12,6 +12,13 @@ use super::nodes::Nodes;
 use crate::net::memory::HostSettings;
 
 /// A kind of fault that [`TestCluster::inject_faults`](super::TestCluster::inject_faults) can inject.
+///
+/// Each node alternates between a period without faults and one fault of up to 30 s. The faults of
+/// different nodes overlap, so all nodes can be down at once. Each seed uses about half of the
+/// kinds, because one kind can hide the bugs that another would find.
+///
+/// A new node gets the next unused index. A slow start or departure makes a fault last longer than
+/// the list of faults says.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub enum FaultKind {
@@ -28,7 +35,8 @@ pub enum FaultKind {
     SlowLink,
     /// A node's process is suspended.
     Pause,
-    /// A node loses power, and restarts at the same address.
+    /// A node's disk hangs for the first tenth of the fault. The node then loses power, and restarts at
+    /// the same address.
     Crash,
     /// A node loses power, and restarts at a new address. It stays on its side of each partition.
     Move,
@@ -40,9 +48,10 @@ pub enum FaultKind {
     FailingDisk,
     /// A node [leaves](crate::Cluster::leave), and restarts at the same address.
     Restart,
-    /// A node with a new index joins, and an old node then leaves for good.
+    /// A node with a new index joins, and an old node then leaves for good. The new node gets the
+    /// further faults.
     Replace,
-    /// A node with a new index joins, and later leaves for good.
+    /// A node with a new index joins, and later leaves for good. It gets no faults of its own.
     Scale,
     /// A node's commits fail or hang, although half of them reach the disk. The node then loses
     /// power, and restarts.
