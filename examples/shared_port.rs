@@ -1,6 +1,6 @@
 //! A node shares one UDP port with the application's own protocol.
 //!
-//! Run it with `cargo run --example shared_port`. `docs/service/sockets.md` explains it.
+//! Run it with `cargo run --example shared_port`. The guide is `docs/service/tuning.md`.
 
 use std::{error::Error, io, net::SocketAddr, sync::Arc};
 
