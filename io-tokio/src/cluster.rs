@@ -447,7 +447,8 @@ impl Cluster {
     ///
     /// # The map
     ///
-    /// The node does not wait for a member that has been declared failed. A node that knows no
+    /// The node does not wait for a member that has been declared failed. It waits for a silent
+    /// member only briefly, unless there have been bulk writes recently. A node that knows no
     /// other live member leaves at once, and its keys remain only in its [data
     /// directory](ClusterBuilder::data_dir). If the last changes could not be stored there, the
     /// map's [status](map::Map::status) has a `store_error` afterwards.

@@ -265,7 +265,11 @@ impl<P> fmt::Display for Reach<P> {
 pub enum Outcome<P> {
     /// The required share of the recipients has the message.
     Met(Reach<P>),
-    /// Too many recipients have failed, left or skipped the message.
+    /// Too many recipients have failed, left, restarted or skipped the message.
+    ///
+    /// A node can report this before the timeout if recipients have left, or have answered that
+    /// they cannot acknowledge. It waits for a failed recipient until the timeout, and such a
+    /// recipient may still get the message later.
     Missed(Reach<P>),
     /// The timeout has passed, and the message is still spreading. It may reach the required share
     /// later.

@@ -91,7 +91,8 @@ pub struct Config {
     ///
     /// Tags spread by the gossip of the failure detector, so they do not suit values that change
     /// often. If each of 100 members changes a tag every 5 s, a node sends twelve times the payload
-    /// of all changes, and a change takes up to 11 s.
+    /// of all changes, and a change takes up to 11 s
+    /// (`cargo bench -p rumormill-benches --bench announce`).
     pub tags: BTreeMap<String, String>,
     /// The availability zone, rack or site of this node: up to 63 letters, digits, `-`, `_` and
     /// `.`. Default: none.
@@ -216,7 +217,7 @@ pub struct Config {
     /// node without seeds waits six probe intervals for a member to ask, unless its expected size
     /// is 1. If it stays alone, it skips nothing.
     pub skip_history: bool,
-    /// Let this node's broadcasts leave a minority of lagging members behind. These members get the
+    /// Let this node's broadcasts skip a minority of lagging members. These members get the
     /// messages that are still stored, and [`Missed`](super::Event::Missed) for the rest. The setting
     /// has no effect in an overlay. Default: the slowest member that keeps reading sets the pace.
     ///
@@ -288,6 +289,8 @@ pub struct Config {
     /// client, or in an overlay.
     ///
     /// Nodes may have different values, and the promises of broadcast and the map stay the same.
+    /// However, an unconfirmed write of a `Cluster` returns at once, without waiting for another
+    /// member or the disk. A crash can therefore lose that write.
     ///
     /// - A confirmed message, write or publication takes the node's lingering updates with it, and
     ///   so does a departure. Only earlier updates of the same kind are acknowledged, so a write
@@ -350,12 +353,12 @@ pub enum Preset {
 
 /// What the seeds say about the processes that a [scheduler](Config::scheduler) runs.
 ///
-/// With either value, a node still needs a majority of [`Config::expected_size`]. Members that have
-/// left lower that floor for reads. With `PartialSeeds`, forgotten members do not, except on a node
-/// that has started since.
+/// With either value, a node still needs a majority of [`Config::expected_size`]. For reads, members
+/// that have left are subtracted from that size. With `PartialSeeds`, a forgotten member is
+/// subtracted only by the nodes that have started since it was forgotten.
 ///
-/// A crash loop that is faster than about one crash in 10 s still costs a small cluster its
-/// majority while the loop lasts.
+/// A fast crash loop still costs a small cluster its majority while the loop lasts. Three healthy
+/// members tolerate one crash every 10 s, but not one every 5 s.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -384,9 +387,9 @@ pub enum Scheduler {
     ///   ignores a lookup that takes more than 45 s.
     /// - It forgets nobody if any lookup fails or is empty. That includes one name in a file, one
     ///   target of SRV records, and SRV records that came only over UDP.
-    /// - It distrusts a list that lacks itself, or a member that has been live for 45 s. It then
-    ///   forgets nobody by the seeds until the lists have been complete for 45 s, or that member
-    ///   has failed or left. It warns if the omission lasts for 45 s.
+    /// - It distrusts a list that lacks its own address, or that lacks a member which has been live
+    ///   for 45 s. It then forgets nobody by the seeds until the lists have been complete for 45 s,
+    ///   or that member has failed or left. It warns if the omission lasts for 45 s.
     ///
     /// A virtual seed does not count as a process. Neither do addresses of a family that no member
     /// advertises, so a dual-stack name works if all members advertise the same family. While a

@@ -47,7 +47,8 @@ pub enum Event {
     /// A message of another node.
     #[non_exhaustive]
     Message {
-        /// The sender.
+        /// The sender. Its name and tags are empty if this node does not list it, for example
+        /// because it had left before this node joined.
         from: Member,
         /// The message's number among the sender's messages, from 0.
         sequence: u64,
@@ -89,8 +90,8 @@ pub enum Event {
     Failed(Member),
     /// A member has left, or a failed one was [forgotten](super::Endpoint::forget).
     ///
-    /// For a forgotten member, `Failed` comes first, unless this node has missed both the
-    /// announcement and the suspicion, for example during a pause.
+    /// For a forgotten member, `Failed` comes first. The exception is a node that has heard neither
+    /// the suspicion nor the announcement that the member is forgotten, for example during a pause.
     Left(Member),
     /// In an overlay: a shuffle has taken a member out of the partial view. It may still be running.
     Removed(Member),
@@ -342,13 +343,13 @@ pub enum Warning {
     /// for each member.
     #[error(
         "{0} holds back the broadcasts of this node; check its reader and its network, or set \
-         skip_lagging on this node to leave a lagging minority behind"
+         skip_lagging on this node to skip a lagging minority"
     )]
     SlowReceiver(Member),
     /// The clock of a member differs by more than 5 s. Both nodes report it, at most once a minute.
     #[error(
         "the clock of {member} is {} {} that of this node, so older writes to the map can override \
-         newer ones; synchronise the clocks",
+         newer ones; synchronize the clocks",
         Rounded(*.offset),
         if *.is_ahead { "ahead of" } else { "behind" }
     )]
@@ -422,15 +423,15 @@ pub enum Warning {
     /// Writes to the map have been waiting for this member for some seconds. Emitted at most once a
     /// minute for each member.
     #[error(
-        "{0} holds back this node's writes to the map; check its network. A writer leaves only a \
-         minority behind"
+        "{0} holds back this node's writes to the map; check its network. A writer skips only a \
+         lagging minority"
     )]
     SlowReplica(Member),
-    /// The node has left with the last complete replica of the map, while this member was still
-    /// catching up.
+    /// The node has left with the last replica of the map that had every write, while this member
+    /// still lacked some.
     #[error(
-        "the node has left with the last complete replica of the map before {0} had caught up; \
-         writes that are on no disk may be lost"
+        "the node has left with the last replica of the map that had every write, before {0} had \
+         fetched them; writes that are on no disk may be lost"
     )]
     IncompleteReplica(Member),
     /// This member has messages of an earlier run with this node's address and epoch. The node

@@ -35,7 +35,7 @@
 //!   acknowledges nothing as stored.
 //! - If the disk hangs, the node warns after ten seconds, and acknowledges nothing as stored. It
 //!   stays ready, and accepts writes until 32,768 further keys have changed.
-//! - A restored backup or a cloned disk catches up with the cluster, and brings no deleted key
+//! - A restored backup or a cloned disk fetches the writes that it missed, and brings no deleted key
 //!   back. Copy or restore the file only while its node is stopped.
 //!
 //! Do not clone the *memory* of a running virtual machine. The two copies would give the same
@@ -181,7 +181,7 @@ impl Map {
         TypedMap::new(self.clone())
     }
 
-    /// Waits for the first synchronisation. Afterwards, the replica contains everything that was in
+    /// Waits for the first synchronization. Afterwards, the replica contains everything that was in
     /// the map when this node joined. [`join`](super::ClusterBuilder::join) waits for that, too, but only
     /// while a copy can come.
     ///
@@ -203,7 +203,7 @@ impl Map {
         attempt.await
     }
 
-    /// Checks whether the map is up to date, as far as the node can tell: its [member
+    /// Checks whether the map is fresh, as far as the node can tell: its [member
     /// list](Cluster::freshness) is fresh, and it knows of no missing write. To wait for a change, use a
     /// [watch](Watch::with_freshness).
     ///
@@ -216,8 +216,8 @@ impl Map {
     ///
     /// A member that a writer has skipped is told so, and is stale within about 1.5 s of the write.
     /// A replica at which each write arrives within 2 s does not count as lagging. A lagging node
-    /// stays ready and can make plain writes, but no new node becomes synchronized by copying only
-    /// its replica.
+    /// stays ready and can make plain writes. A new node does not become synchronized by copying a
+    /// lagging replica, unless all live replicas lag and are a majority.
     ///
     /// # Errors
     /// The reason why keys may be missing or outdated.

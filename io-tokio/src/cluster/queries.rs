@@ -38,7 +38,8 @@
 //! # Limits
 //!
 //! An open query takes one *slot* for each 64 KiB of its payload, and at least one. It keeps its
-//! slots until its replies are read or dropped.
+//! slots until its replies are read or dropped. An application that keeps many `Replies` unread
+//! therefore makes all further queries of its node wait.
 //!
 //! | what | limit |
 //! |---|---|

@@ -42,7 +42,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The errors are counted as `incoming.failures` and `outgoing.failures`. With a closed socket, the
 /// node is stale within about 4 s, and stops being ready within about 16 s.
 ///
-/// # What to observe
+/// # Further rules
 ///
 /// - An address is only a name that the socket can deliver to. Each node needs its own, with a port
 ///   other than 0.

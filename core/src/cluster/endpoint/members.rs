@@ -221,7 +221,7 @@ impl Endpoint {
     }
 
     /// Checks that the node has joined, has copied the map, and still reaches its cluster. The
-    /// rules are those of `Cluster::readiness`.
+    /// rules are those of `Cluster::readiness` in the crate `rumormill-tokio`.
     ///
     /// # Errors
     /// The reason why it is not ready.
@@ -234,7 +234,7 @@ impl Endpoint {
         }
     }
 
-    /// Checks that the member list can be considered up to date. The owners of keys and the
+    /// Checks that the member list is fresh. The owners of keys and the
     /// recipients of queries depend on it. The map has [its own check](Self::map_freshness), which
     /// includes this one.
     ///
@@ -248,10 +248,12 @@ impl Endpoint {
 }
 
 /// # Leaving
+///
+/// `Cluster` is the async handle of a node. Its reference is built with the feature `node`, or with
+/// `cargo doc -p rumormill-tokio`.
 impl Endpoint {
     /// Leaves the cluster gracefully. The rules are those of `Cluster::leave`, with `timeout` in
-    /// place of its ten seconds. So the node stays beyond the timeout while shards move, or while a
-    /// lagging member fetches what only this node has.
+    /// place of its ten seconds.
     ///
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
     /// datagrams are sent. Then check [`flushed`](Self::flushed).

@@ -22,10 +22,11 @@ const RECOVERY_INTERVALS: u32 = 10;
 /// Why an answer is *stale*: it may lack members, keys or recent changes. An answer without such a
 /// cause is *fresh*.
 ///
-/// A majority refers to the known members or to the expected size, whichever is larger, without the
-/// members that have left or were forgotten. A node remembers departures beyond the retention, so a
-/// cluster that has scaled down stays fresh. A node that starts later may not know of them, so
-/// lower the expected size when you scale down for good.
+/// A node is fresh only while a majority of the cluster is live. The cluster's size is the number
+/// of known members or the expected size, whichever is larger, minus the members that have left or
+/// were forgotten. A node remembers departures beyond the retention, so a cluster that has scaled
+/// down stays fresh. A node that starts later may not know of them, so lower the expected size when
+/// you scale down for good.
 ///
 /// # What a node cannot know
 ///
@@ -66,19 +67,19 @@ pub enum Stale {
     Unanswered,
     /// The node reaches a majority again, and briefly waits for the other members that it has lost.
     /// The map also waits until it has been compared with one of these members.
-    #[error("the node was cut off, and has not caught up with the other members yet")]
+    #[error("the node was cut off, and may still lack what the other members know")]
     Recovering,
-    /// The first synchronisation of the map is not complete.
-    #[error("the node has not synchronised its map yet")]
+    /// The replica has not made its first copy of the map yet.
+    #[error("the node has not synchronized its map yet")]
     MapUnsynchronized,
     /// The replica lacks keys because it has reached its capacity.
     #[error("the node's replica is full; raise the capacity of its map")]
     MapFull,
     /// The replica has not been compared with the others since a partition or a pause.
-    #[error("the node has only just reached the other members again, and is catching up")]
+    #[error("the node has only just reached the other members again, and may lack their writes")]
     MapOutdated,
     /// The replica has known for some seconds that it lacks writes, for example because its link is slow.
-    #[error("the node's replica lags behind the writes of another member, and is catching up")]
+    #[error("the node's replica is lagging, and is fetching the writes that it missed")]
     MapLagging,
     /// The driver's time has [gone back](crate::cluster::Warning::TimeWentBack), and has not caught up.
     #[error("the node's time has gone back, so it detects no failures; use a monotonic clock")]

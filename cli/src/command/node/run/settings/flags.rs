@@ -54,7 +54,7 @@ pub(super) struct NodeFlags {
     advertise: Option<String>,
     /// A seed: a node through which to join; may be repeated
     ///
-    /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). A seed without a port takes the port of --bind. --peer is an earlier name of this flag.
+    /// An address or a host name, or dnssrv+NAME for SRV records (needs the feature `srv`). A seed without a port takes the port of --bind. --peer is another name for this flag.
     ///
     /// file:/PATH names a file with one seed in each line. The node notices when that file changes.
     ///
@@ -145,8 +145,8 @@ pub(super) struct NodeFlags {
     /// The node does not start if another node uses the directory, or if the map is damaged or belongs to another
     /// --label. While a commit hangs, the node accepts writes until 32,768 further keys have changed.
     ///
-    /// map.redb may be a symbolic link into a directory that the node can write. The node does not follow a link that
-    /// changes while it runs.
+    /// map.redb may be a symbolic link into a directory that the node can write. Give each node its own target. The
+    /// node does not follow a link that changes while it runs.
     #[arg(long, value_name = "DIR", help_heading = NODE)]
     data_dir: Option<PathBuf>,
     /// Permit a start without --data-dir; stopping all nodes then erases the map
@@ -196,7 +196,7 @@ pub(super) struct NodeFlags {
     /// With this flag, the node neither prints nor confirms those broadcasts.
     #[arg(long, help_heading = NODE, hide_short_help = true)]
     skip_history: bool,
-    /// Let this node's broadcasts leave a minority of lagging members behind
+    /// Let this node's broadcasts skip a minority of lagging members
     ///
     /// By default, the slowest member that keeps reading sets the pace, and misses nothing.
     ///
