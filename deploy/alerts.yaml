@@ -32,7 +32,7 @@ groups:
         expr: rumormill_clock_offset_seconds != 0
         labels: {severity: warning}
         annotations:
-          summary: "A member's clock differs by more than 5 s. Synchronise the clocks."
+          summary: "A member's clock differs by more than 5 s. Synchronize the clocks."
 
   - name: rumormill-messages
     rules:
@@ -63,7 +63,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Slow members hold back the messages of the node. `rumormill status` names them."
+          summary: "Lagging members hold back the messages of the node. `rumormill status` names them."
       # A subscriber that changes between the states `lagging` and `skipped` stays one alert.
       - alert: RumormillLaggingSubscriber
         expr: max without (state) (rumormill_lagging_subscribers) == 1
@@ -109,7 +109,7 @@ groups:
         expr: increase(rumormill_map_future_writes_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Writes have timestamps in the future. Synchronise the members' clocks."
+          summary: "Writes have timestamps in the future. Synchronize the members' clocks."
 
   - name: rumormill-certificates
     rules:

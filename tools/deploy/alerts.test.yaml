@@ -57,7 +57,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: "A member's clock differs by more than 5 s. Synchronise the clocks."
+              summary: "A member's clock differs by more than 5 s. Synchronize the clocks."
   - interval: 1m
     input_series:
       - {series: 'rumormill_confirmations_total{outcome="missed"}', values: 4x19 5x20}
@@ -120,7 +120,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: "Slow members hold back the messages of the node. `rumormill status` names them."
+              summary: "Lagging members hold back the messages of the node. `rumormill status` names them."
   - interval: 1m
     input_series:
       - {series: 'rumormill_lagging_subscribers{name="b", state="lagging"}', values: _x20 1x20}
@@ -211,7 +211,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: "Writes have timestamps in the future. Synchronise the members' clocks."
+              summary: "Writes have timestamps in the future. Synchronize the members' clocks."
       - {eval_time: 31m, alertname: RumormillMapFutureWrites}
   - interval: 1m
     input_series:

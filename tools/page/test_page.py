@@ -79,7 +79,7 @@ class PageTest(PageCase):
     def test_keys_appear_as_text_and_are_filtered(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#keys", "No key yet")
-        self.shows("#replica", "Synchronised; in memory only")
+        self.shows("#replica", "Synchronized; in memory only")
         markup = "<b>bold</b> <img>"
         keys = [markup, *(f"key {number}" for number in range(150))]
         lines = [json.dumps({"key": key, "text": key}) for key in keys]

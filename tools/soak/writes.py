@@ -98,7 +98,7 @@ class Writes(Service):
             replica, is_synchronized = self._replica(run)
             replicas.append(replica)
             if not is_synchronized:
-                found.append(f"{run.peer} is not synchronised")
+                found.append(f"{run.peer} is not synchronized")
             if difference := replica.items() ^ replicas[0].items():
                 found.append(f"{run.peer} differs from the first replica: {difference!s:.300}")
         for key in self.history.keys() | replicas[0].keys():
@@ -115,7 +115,7 @@ class Writes(Service):
         return values | {None} if latest == -inf else values
 
     def _replica(self, run: Run) -> tuple[dict[str, tuple[str, int]], bool]:
-        """The values with their timestamps, and whether the node is synchronised."""
+        """The values with their timestamps, and whether the node is synchronized."""
         items = {}
         with self.agents.connect(run, {"list": {"prefix": ""}}) as client, client.makefile() as it:
             while (line := json.loads(it.readline()))["event"] == "put":

@@ -86,7 +86,7 @@ pub(crate) fn of(service: &Service) -> String {
     let slow = status.members.iter().filter(|member| member.holds_back).count();
     text.gauge(
         "rumormill_slow_members",
-        "Members that hold back messages of this node.",
+        "Lagging members that hold back messages of this node.",
         slow as u64,
     );
     let lagging = "rumormill_lagging_subscribers";
@@ -377,7 +377,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("tombstones", "Deleted keys that are still marked as such.", map.tombstones),
         ("bytes", "Size of the map.", map.bytes),
         ("capacity_bytes", "Size limit of the map.", map.capacity),
-        ("synchronized", "Whether the first synchronisation is complete.", map.synchronized.into()),
+        ("synchronized", "Whether the first copy of the map is made.", map.synchronized.into()),
         ("lagging", "Whether the replica is known to lack writes.", map.lagging.into()),
         ("full", "Whether the replica lacks keys for want of capacity.", map.full.into()),
         ("durable", "Whether the node has a data directory.", map.durable.into()),

@@ -77,7 +77,7 @@ pub struct Metrics {
     pub counters: Counters,
     /// Messages of other nodes that this node has [skipped](super::Config::skip_history).
     pub skipped: u64,
-    /// The slow members that have blocked this node's broadcasts or publications for several
+    /// The lagging members that have blocked this node's broadcasts or publications for several
     /// seconds.
     pub held_back_by: BTreeSet<SocketPeer>,
     /// The members whose clocks are known to differ by more than 5 s, each with its offset in
@@ -88,9 +88,9 @@ pub struct Metrics {
     pub cross_zone_bytes: u64,
     /// Copies of other nodes' bulk writes that this node has forwarded.
     pub writes_relayed: u64,
-    /// The live subscribers that have fallen behind, or have stopped acknowledging this node's
+    /// The live subscribers that are lagging, or have stopped acknowledging this node's
     /// publications. They are still within their [lag allowance](super::Config::lag_allowance), so
-    /// they can catch up without loss.
+    /// they have missed nothing yet.
     pub lagging_subscribers: BTreeSet<SocketPeer>,
     /// The live subscribers that miss this node's publications at the moment.
     pub skipped_subscribers: BTreeSet<SocketPeer>,

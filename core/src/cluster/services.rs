@@ -80,7 +80,7 @@ pub(crate) trait Service {
         true
     }
 
-    /// Whether a leaving node should stay past its timeout, because others are catching up.
+    /// Whether a leaving node should stay past its timeout, because others are lagging.
     fn is_draining(&self, _lifecycle: LifecycleView<'_>) -> bool {
         false
     }

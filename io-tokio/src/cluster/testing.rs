@@ -40,7 +40,7 @@ pub use crate::net::memory::{Link, NotRunning};
 /// Any error of the application, or of a test.
 pub type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// The name under which the manual of 0.1.7 has [`Cluster::spawn`].
+/// Another name for [`Cluster::spawn`], which programs of the released manual use.
 #[doc(hidden)]
 pub fn spawn(node: &Cluster, task: impl Future<Output = ()> + Send + 'static) {
     node.spawn(task);

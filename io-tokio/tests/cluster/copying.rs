@@ -18,7 +18,7 @@ async fn fill(writer: &Cluster, readers: &[Cluster]) -> Result {
     Ok(())
 }
 
-/// The copy takes 24 s from the slow member.
+/// The copy takes 24 s from the member with the slow link.
 #[tokio::test(start_paused = true)]
 async fn a_new_member_leaves_a_slow_source() -> Result {
     let network = MemoryNetwork::new(1);

@@ -51,7 +51,7 @@ async fn backlogged(
     let busy = Cluster::builder().network(&network).join().await?;
     let join = || Cluster::builder().network(&network).seed(busy.address()).join();
     let slow = join().await?;
-    // A healthy member lets the sender run ahead of the slow one.
+    // A healthy member lets the sender run ahead of the lagging one.
     let healthy = join().await?;
     let mut bulk = slow.subscribe("bulk").await?;
     tokio::spawn(async move { while bulk.next().await.is_some() {} });
@@ -114,7 +114,7 @@ fn a_subscription_begins_promptly_whichever_service_has_a_backlog() -> Result<()
     subscribe_beside_each_backlog(1, DEEP)
 }
 
-/// The map is the hardest case, since the slow replica also fetches from the healthy member.
+/// The map is the hardest case, since the lagging replica also fetches from the healthy member.
 #[test]
 fn a_subscription_begins_although_the_link_drops_its_probes() -> Result<(), Error> {
     SEEDS

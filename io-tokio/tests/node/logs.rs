@@ -196,8 +196,9 @@ async fn a_datagram_with_another_key_or_label_causes_a_warning_once_a_minute() {
     let id = u32::from_str_radix(&id, 16).expect("digits").to_be_bytes();
     causes_a_warning_once_a_minute(with_key(1), &hello(id), |refused| refused.forged, |source| {
         format!(
-            "dropped a datagram from {source} that failed authentication; give all nodes of the cluster the same label, \
-             and an embedded node a receive buffer of 64 KiB"
+            "dropped a datagram from {source} that failed authentication, probably because of another label; give \
+             all nodes of the cluster the same label. If they have it, the datagram was damaged, or cut short by an \
+             event loop of your own, which needs a receive buffer of 64 KiB"
         )
     })
     .await;

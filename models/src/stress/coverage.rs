@@ -102,7 +102,7 @@ counters! {
     ReplicaFull: "replicas that were full",
     Repaired: "passes of anti-entropy completed",
     Unrepaired: "passes of anti-entropy incomplete",
-    Synchronized: "first synchronisations judged",
+    Synchronized: "first synchronizations judged",
     CostJudged: "repairs whose cost was judged",
     Committed: "commits",
     CommitFailed: "commits failed",

@@ -102,7 +102,7 @@ fn a_delayed_first_subscription_learns_of_its_gap() {
     assert!(count(&scenario, "gaps of unknown size") > 0);
 }
 
-/// A cluster in three zones, in which `sender` has a steady load, and one member is degraded. The load
+/// A cluster in three zones, in which `sender` has a steady load, and one member lags or stalls. The load
 /// has messages, values and replies of these lengths.
 fn degraded(
     nodes: usize,
@@ -161,7 +161,7 @@ fn a_zone_catches_up_around_its_slow_relay() {
     assert_lags(&Scenario { seed: 33, latency: FAR, ..scenario });
 }
 
-/// A replica begins to lag while it fetches from another zone, and then turns to a slow member.
+/// A replica begins to lag while it fetches from another zone, and then turns to a lagging member.
 #[test]
 fn a_lagging_replica_does_not_wait_for_answers_that_it_ignores() {
     let scenario = degraded(18, (11, [5000, 5000, 5000]), (6478, 0, uplink(16)));
@@ -245,7 +245,7 @@ fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
 /// The survivor's replica is marked after the crash, and its pass with the restarted node keeps it busy.
 #[test]
 fn a_restarted_node_finds_a_source_that_is_catching_up_itself() {
-    assert!(count(&Scenario::draw(810_377), "first synchronisations judged") > 0);
+    assert!(count(&Scenario::draw(810_377), "first synchronizations judged") > 0);
 }
 
 /// As the partition heals, one node of the smaller side meets the larger side, and forgets the members that have

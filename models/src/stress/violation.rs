@@ -30,7 +30,7 @@ pub enum Invariant {
     /// messages.
     Stability,
     /// After the faults, all replicas of the map are equal. When a new replica first reports being
-    /// synchronised, it has the writes that all members had at its start.
+    /// synchronized, it has the writes that all members had at its start.
     Convergence,
     /// A new write to a key wins over all writes to that key that the writer has seen. A replica
     /// replaces a value only with a later write.

@@ -23,7 +23,7 @@ use crate::protocol::request::Edit;
 use crate::service::slots::{Kind, Slot};
 use crate::service::{Result, Service, count_refused};
 
-/// How long `/ready` waits for the map to synchronise. This is enough for a small map, and is half
+/// How long `/ready` waits for the map to synchronize. This is enough for a small map, and is half
 /// of Kubernetes' default probe timeout.
 const READY_TIMEOUT: Duration = Duration::from_millis(500);
 

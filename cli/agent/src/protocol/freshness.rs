@@ -1,4 +1,4 @@
-//! Marks answers that may be out of date, for example because the node is cut off from its cluster.
+//! Marks stale answers, for example because the node is cut off from its cluster.
 
 use std::fmt;
 
@@ -14,10 +14,10 @@ pub struct Staleness {
     pub reason: String,
 }
 
-/// Accompanies a read of the map, and says whether the local replica is up to date.
+/// Accompanies a read of the map, and says whether the local replica is fresh.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct MapMark {
-    /// False before the first synchronisation, while the replica is full or lagging, and while the node is cut off.
+    /// False before the first synchronization, while the replica is full or lagging, and while the node is cut off.
     pub synchronized: bool,
     /// Why keys may be missing or outdated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -27,14 +27,12 @@ pub struct MapMark {
 impl MapMark {
     /// Explains why `synchronized` is false. The cause is unknown if it has ended during the read.
     pub fn reason(&self) -> &str {
-        self.stale
-            .as_ref()
-            .map_or("the map is not synchronised, or is full", |it| it.reason.as_str())
+        self.stale.as_ref().map_or("the replica may lack writes", |it| it.reason.as_str())
     }
 }
 
 impl Staleness {
-    /// Converts the result of a freshness check. Returns `None` if the node is up to date.
+    /// Converts the result of a freshness check. Returns `None` if the answer is fresh.
     pub fn of(freshness: Result<(), Stale>) -> Option<Self> {
         freshness.err().map(Self::from)
     }

@@ -29,7 +29,7 @@ pub struct Get {
     /// Whether to fail instead of giving an answer that may be stale.
     #[serde(default)]
     pub refuse_stale: bool,
-    /// Whether to answer even from a replica that has never been synchronised.
+    /// Whether to answer even from a replica that has never been synchronized.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub allow_stale: bool,
 }
@@ -144,7 +144,7 @@ pub struct Written {
     /// The node's number of neighbours. If it is 0, the writes spread once the node has a
     /// neighbour.
     pub neighbors: usize,
-    /// Whether the replica was up to date. Set only when deleting a prefix: the node deletes only
+    /// Whether the replica was fresh. Set only when deleting a prefix: the node deletes only
     /// the keys that it knows, so a stale replica may miss some.
     #[serde(flatten)]
     pub mark: Option<MapMark>,
@@ -178,9 +178,9 @@ pub enum Change {
     EndOfSnapshot(MapMark),
     /// The first line of a watch that has set `freshness`. The client should clear its cache.
     StartOfSnapshot,
-    /// The replica may be out of date from here on.
+    /// The replica is stale from here on.
     Stale(Staleness),
-    /// The replica is up to date again. A client that has applied all lines so far is up to date
+    /// The replica is fresh again. A client that has applied all lines so far is up to date
     /// too.
     Fresh,
     /// The last line of a watch: the node has shut down.

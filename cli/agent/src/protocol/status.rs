@@ -58,13 +58,13 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
     /// Why the node has lost contact with its cluster, so that its map may lack recent writes.
-    /// `None` while it has contact, and before the map's first synchronisation.
+    /// `None` while it has contact, and before the map's first synchronization.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cut_off: Option<String>,
-    /// Set if the member list may be out of date, with the reason.
+    /// Set if the member list is stale, with the cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stale: Option<Staleness>,
-    /// Set if the map may be out of date, with the reason.
+    /// Set if the map is stale, with the cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub map_stale: Option<Staleness>,
 
@@ -250,7 +250,7 @@ pub struct Member {
     /// for it for some seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub holds_back: bool,
-    /// Whether the member is behind with this node's publications, but has missed none.
+    /// Whether the member is lagging with this node's publications, but has missed none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lagging: bool,
     /// Whether this node's publications currently skip the member, although it is live.

@@ -16,7 +16,7 @@ pub struct Publish {
     pub topic: String,
     /// The messages. A message with a delivery requirement is confirmed before the next is sent.
     pub messages: Vec<Payload>,
-    /// If set, a subscriber that falls too far behind misses messages. Otherwise the publisher
+    /// If set, a subscriber that lags too far misses messages. Otherwise the publisher
     /// waits for that subscriber.
     #[serde(default)]
     pub skip_lagging: bool,
@@ -34,7 +34,7 @@ pub struct Published {
     /// One outcome for each message that had a delivery requirement. If the topic had no
     /// subscriber, the outcome is `missed`, with 0 of 0 members.
     pub confirmations: Vec<Proof>,
-    /// Set if the node's member list may be out of date. The messages may then have missed some
+    /// Set if the node's member list is stale. The messages may then have missed some
     /// subscribers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale: Option<Staleness>,
@@ -59,7 +59,7 @@ pub enum Delivery {
     Subscribed {
         /// The members that have not acknowledged the subscription.
         unaware: Vec<Named>,
-        /// Set if the node's member list may be out of date. `unaware` may then be incomplete.
+        /// Set if the node's member list is stale. `unaware` may then be incomplete.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         stale: Option<Staleness>,
     },

@@ -1,7 +1,7 @@
 //! Handles reads whose answer may be out of date, for example during a partition. Such an answer
 //! carries a staleness *mark*, or is refused if the client has set `refuse_stale`.
 //!
-//! A replica that has never been synchronised would invent its answers. It refuses reads, unless the client
+//! A replica that has never been synchronized would invent its answers. It refuses reads, unless the client
 //! has set `allow_stale`.
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::Service;
 use crate::protocol::freshness::{MapMark, Staleness};
 
-/// How long a read waits for the map's first synchronisation, in which a newly started node copies
+/// How long a read waits for the map's first synchronization, in which a newly started node copies
 /// the map from a peer.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -40,7 +40,7 @@ impl Service {
         admit(self.staleness(), refuse_stale)
     }
 
-    /// The mark for a read of the map, after a brief wait for the first synchronisation.
+    /// The mark for a read of the map, after a brief wait for the first synchronization.
     pub(super) async fn map_mark(&self) -> MapMark {
         let is_complete = self.synchronize().await;
         let stale = self.map_staleness();
@@ -84,7 +84,7 @@ impl Service {
     }
 
     /// Returns why the node has lost contact with its cluster, and may be missing writes. Returns
-    /// `None` while it has contact, and before the first synchronisation.
+    /// `None` while it has contact, and before the first synchronization.
     pub(super) fn cut_off(&self) -> Option<Stale> {
         let cause = self.map_staleness().filter(|cause| is_cut_off(*cause));
         cause.filter(|_| self.cluster.map().status().synchronized)
@@ -100,7 +100,7 @@ impl Service {
         Some(if is_returning { Stale::MapOutdated } else { cause })
     }
 
-    /// Waits briefly for the first synchronisation, and returns whether the local copy of the map
+    /// Waits briefly for the first synchronization, and returns whether the local copy of the map
     /// is complete. A copy that has reached its capacity counts as incomplete. A lone founder
     /// does not wait.
     async fn synchronize(&self) -> bool {
@@ -124,7 +124,7 @@ pub(super) fn admit(
 }
 
 /// Whether `cause` means that the node is known to have lost contact with its cluster. If so, a
-/// read of the map is marked as not synchronised.
+/// read of the map is marked as not synchronized.
 fn is_cut_off(cause: Stale) -> bool {
     match cause {
         // A node may be joining without having lost contact. For example, in overlay mode it starts

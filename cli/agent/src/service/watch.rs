@@ -50,7 +50,7 @@ pub(crate) struct Changes {
     changed: watch::Receiver<()>,
     /// The encoded changes that the cursor has passed but that are not sent yet.
     unsent: Peekable<Texts>,
-    /// Whether the replica was up to date when the snapshot began.
+    /// Whether the replica was fresh when the snapshot began.
     pub(crate) mark: MapMark,
     request: Watch,
     framing: Framing,

@@ -58,7 +58,7 @@ pub(crate) struct Arguments {
     /// The maximum error probability of the confirmation; above 0, a random sample is asked instead of every member
     /// [default: 0]
     ///
-    /// --doubt is an earlier name of this flag.
+    /// --doubt is another name for this flag.
     #[arg(long, alias = "doubt", value_name = "PROBABILITY", allow_negative_numbers = true)]
     error_probability: Option<f64>,
     /// With --via: the name of the cluster, at most 32 bytes [default: rumormill]

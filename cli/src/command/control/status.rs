@@ -297,7 +297,7 @@ fn troubles(members: &[Member]) -> impl Iterator<Item = String> {
             skipped,
             "they miss publications, so check their links and readers",
         ),
-        ("clocks", clocks, "older writes can override newer ones, so synchronise the clocks"),
+        ("clocks", clocks, "older writes can override newer ones, so synchronize the clocks"),
     ];
     let lines = lines.into_iter().filter(|(_, members, _)| !members.is_empty());
     lines.map(|(title, members, advice)| format!("{title}: {}; {advice}", some_of(&members)))
@@ -307,14 +307,14 @@ fn map(map: &Map) -> String {
     let keys = counted(map.keys, "key", "keys");
     let mut parts = vec![
         format!("{keys}, {} of {}", bytes(map.bytes), bytes(map.capacity)),
-        if map.synchronized { "synchronised" } else { "not synchronised yet" }.into(),
+        if map.synchronized { "synchronized" } else { "not synchronized yet" }.into(),
         if map.durable { "durable" } else { "in memory only" }.into(),
     ];
     if map.hidden > 0 {
         let entries = counted(map.hidden, "ephemeral entry", "ephemeral entries");
         parts.push(format!("{entries} of absent members, for up to an hour"));
     }
-    parts.extend(map.lagging.then(|| "lagging behind a writer: check this node's network".into()));
+    parts.extend(map.lagging.then(|| "lagging: check this node's network".into()));
     parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
     if map.commit_overdue {
         parts.push("a commit is overdue, so recent writes are not stored: check the disk".into());

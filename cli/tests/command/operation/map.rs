@@ -27,7 +27,7 @@ struct Replica<'a> {
 }
 
 impl Nodes {
-    /// Starts a node, and waits for its first synchronisation.
+    /// Starts a node, and waits for its first synchronization.
     fn replica(&self, arguments: &[&str]) -> Replica<'_> {
         // Failure detection is not under test, and the host may be busy.
         let common = [
@@ -41,7 +41,7 @@ impl Nodes {
         ];
         let mut process = self.start(&[&common, arguments].concat());
         let at = crate::run::address(&mut process);
-        self.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+        self.wait_for(&at, "a synchronized map", |status| status["map"]["synchronized"] == true);
         Replica { nodes: self, process, at }
     }
 
@@ -126,7 +126,7 @@ fn a_confirmed_write_is_read_on_another_node() {
 
     let status = nodes.ask(&["status", "--node", &b.at], "").out;
     assert!(status.contains("map: 2 keys, "), "{status}");
-    assert!(status.contains(" of 512 MiB; synchronised; in memory only\n"), "{status}");
+    assert!(status.contains(" of 512 MiB; synchronized; in memory only\n"), "{status}");
 
     b.process.signal("STOP");
     let open = a.kv("put late 1 --all --within 100ms");
@@ -178,7 +178,7 @@ fn a_write_that_cannot_be_made_is_refused_with_the_reason() {
 #[test]
 fn a_read_says_if_the_map_is_not_synchronised() {
     let nodes = Nodes::of("kv-unsynchronised");
-    // This node counts as unsynchronised for six minutes, but has no peer to wait for.
+    // This node counts as unsynchronized for six minutes, but has no peer to wait for.
     let mut fresh = nodes.start(&["run", "--probe-interval", "60s"]);
     let at = crate::run::address(&mut fresh);
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
@@ -190,7 +190,7 @@ fn a_read_says_if_the_map_is_not_synchronised() {
         [(&at, &["get"][..]), (&at, &["list"]), (&at_joining, &["get", "--allow-stale"])]
     {
         let read = nodes.ask(&[&["kv"], read, &["a", "--json", "--node", at]].concat(), "");
-        assert!(read.json()["synchronized"] == false && read.err.contains("not synchronised"));
+        assert!(read.json()["synchronized"] == false && read.err.contains("may lack writes"));
     }
     let export = nodes.ask(&["kv", "export", "--node", &at], "");
     assert!(export.code == Some(2) && export.err.contains("may be incomplete"), "{export:?}");

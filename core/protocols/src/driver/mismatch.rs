@@ -116,7 +116,9 @@ impl Mismatch {
                 write!(f, "{peer} runs the overlay, and this node does not")
             }
             Self::Label => write!(f, "{dropped} with another label"),
-            Self::NotAuthentic => write!(f, "{dropped} that failed authentication"),
+            Self::NotAuthentic => {
+                write!(f, "{dropped} that failed authentication, probably because of another label")
+            }
             Self::Encryption { ours: true } => write!(f, "{dropped} that is not encrypted"),
             Self::Encryption { ours: false } => {
                 write!(f, "dropped an encrypted datagram from {peer}, since this node has no key")
@@ -149,7 +151,8 @@ impl Mismatch {
             Self::Overlay { .. } => "set overlay on all nodes of the cluster, or on none",
             Self::Label => "give all nodes of the cluster the same label",
             Self::NotAuthentic => {
-                "give all nodes of the cluster the same label, and an embedded node a receive buffer of 64 KiB"
+                "give all nodes of the cluster the same label. If they have it, the datagram was damaged, or cut \
+                 short by an event loop of your own, which needs a receive buffer of 64 KiB"
             }
             Self::Encryption { ours: false } => "start it with the key of the cluster",
             Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => {

@@ -8,7 +8,7 @@
 //! ```text
 //! a replica is current unless
 //!   it is full, or
-//!   it has not caught up with the cluster since the node started, or            ▷ synchronization
+//!   it has not made its first copy since the node started, or                   ▷ synchronization
 //!   it has not caught up with the other side since the latest outage, or        ▷ outage
 //!   it has known for some seconds that it lacks a write of another replica      ▷ debts
 //! a node may leave once
@@ -110,13 +110,13 @@ impl<P: Peer> Currency<P> {
         }
     }
 
-    /// Whether the replica has caught up with the cluster since the node started.
+    /// Whether the replica has made its first copy since the node started.
     #[must_use]
     pub fn is_synchronized(&self) -> bool {
         self.is_synchronized
     }
 
-    /// The progress of the first synchronisation.
+    /// The progress of the first synchronization.
     #[must_use]
     pub fn synchronization(&self) -> &Synchronization<P> {
         &self.synchronization
@@ -173,7 +173,7 @@ impl<P: Peer> Currency<P> {
         self.recover(context, comparison);
     }
 
-    /// Passes a request to the first synchronisation, unless that is over.
+    /// Passes a request to the first synchronization, unless that is over.
     fn synchronize(&mut self, context: &mut Cx<'_, P>, request: synchronization::Request<P>) {
         if self.is_synchronized {
             return;

@@ -13,7 +13,7 @@
 //! A replica's *fingerprint* is a hash of its entries and seen dots. In a *pass*, a replica pulls
 //! its differences from a peer, called `q` below. The peer's seen dots are *staged*: set aside
 //! until the pass has fetched all entries. A replica is *full* if an entry did not fit its
-//! capacity, and *synchronised* once it has caught up with the cluster after starting.
+//! capacity, and *synchronized* once it has made its first copy of the map.
 //!
 //! ```text
 //!  1: function Write(key, value, time)
@@ -48,8 +48,8 @@
 //!   cost O(d log(n/d)), and an empty replica copies in key order. The responder keeps no state.
 //! - **Bulk writes.** A node that writes a lot sends its entries down a tree of relays. The tree
 //!   enters each zone, such as a data centre, only once.
-//! - **A slow replica is left behind**, and catches up by passes. Meanwhile it is
-//!   [lagging](Map::is_lagging), and completes no other replica's first synchronisation.
+//! - **A writer skips a replica that does not keep up**, and passes repair it. Meanwhile it is
+//!   [lagging](Map::is_lagging), and completes no other replica's first synchronization.
 //! - **The floor** ensures that a new write has a higher stamp than any tombstone that its node has
 //!   purged. Digests carry the floor, so all replicas purge the same tombstones without a pass.
 //! - **A writer can *retract* its own value**, which deletes that version and no newer one. The
@@ -349,7 +349,7 @@ impl<P: Peer> Map<P> {
         let is_starting = !theirs.is_reply && !theirs.is_synchronized;
         if self.is_busy() {
             // Reply even while busy, or the starting node would conclude that no neighbour has the map.
-            // A marked replica cannot say that it is synchronised, so it makes that node pull.
+            // A marked replica cannot say that it is synchronized, so it makes that node pull.
             if is_starting && self.is_complete() {
                 context.send(Message::Digest(self.digest(true)), &[from]);
             } else if is_starting && self.is_synchronized() && self.mark().is_some() {
@@ -363,7 +363,7 @@ impl<P: Peer> Map<P> {
         let is_overdue = !self.is_synchronized() || self.declined >= self.settings.timeout;
         let may_wait =
             self.relaying.is_receiving && theirs.is_synchronized && theirs.seen < u64::MAX;
-        // Another incomplete replica is probably slow, too, and a pass with it would not end the lag.
+        // Another incomplete replica is probably lagging, too, and a pass with it would not end the lag.
         let seeks_other =
             self.is_lagging() && !theirs.is_synchronized && !is_overdue && !theirs.is_summons();
         if !differs {

@@ -56,10 +56,10 @@
 //!   digest exchange with random neighbours finds a new parent. A parent and its child need not
 //!   remain neighbours.
 //! - **Flow control.** Each node grants credit to its parent, out of the free capacity of its
-//!   store. A segment occupies capacity until all of the node's children have it. A slow child
+//!   store. A segment occupies capacity until all of the node's children have it. A lagging child
 //!   therefore slows down its parent, and eventually the origin. After `patience` periods without
 //!   progress the child is removed, and must catch up from stored segments. A node that is blocked
-//!   by a slow child makes no progress either, so it could be removed at the same time. To prevent
+//!   by a lagging child makes no progress either, so it could be removed at the same time. To prevent
 //!   that, it asks its own parent to wait 50 % longer.
 //! - **Backpressure.** The origin rejects messages while it has no capacity
 //!   ([`Streams::has_room`]). It keeps each segment until at least one other node has it. A node
@@ -72,7 +72,7 @@
 //!   they share the load and few copies cross zones. `streams/assignment.rs` has these rules.
 //! - **Quiet origins.** A complete node that lingers sends its segments in batches with those of other
 //!   origins, and its stream then needs no tree. `streams/collected.rs` has these rules.
-//! - **Degraded members.** The complete node leaves a parent through which it lags, and its origin
+//! - **Lagging members.** The complete node leaves a parent through which it lags, and its origin
 //!   can skip a lagging minority. `streams/moving.rs` and `streams/skipping.rs` have these rules.
 //! - **Late joiners.** When a node first learns of a stream, its early segments may already be
 //!   evicted. If the origin no longer has them, the node skips them without asking others. It
@@ -159,7 +159,7 @@ pub struct Streams<P: Peer> {
     reported: Option<u64>,
     /// Tracks which of this node's segments all members have. `None` if stability is disabled.
     stability: Option<Stability<P>>,
-    /// How the node deals with degraded members. `None` if it treats them like all others.
+    /// How the node deals with lagging members. `None` if it treats them like all others.
     steadiness: Option<Steadiness<P>>,
     /// Whether one notice delivers all messages of a segment, as a [batch](part). A notice per
     /// short message takes more time, and a hundred times the memory.

@@ -48,7 +48,7 @@
 //! - **Backpressure.** A publisher waits while its log for a subscriber is full. It also waits
 //!   while a matching subscription has asked for a pause, which does not affect other topics. It
 //!   does not wait for a stalled member, or for a subscription that is no longer read.
-//! - **One slow subscriber does not block the publisher at once.** If its log is full or its reader
+//! - **One lagging subscriber does not block the publisher at once.** If its log is full or its reader
 //!   is slow, but the publisher's other subscribers keep up, further publications for it are
 //!   queued. The [allowance](Settings::allowance) limits the size of that queue.
 //! - **Subscriptions share their payloads**, and a [total](Settings::total) of memory. Near the

@@ -77,8 +77,8 @@ impl EndpointDiagnostics<'_> {
         members
     }
 
-    /// During [`leave`](Endpoint::leave), returns the subscribers and replicas that
-    /// are still catching up. The node waits for them even past the timeout.
+    /// During [`leave`](Endpoint::leave), returns the lagging subscribers and replicas, for which the
+    /// node waits even past the timeout.
     #[must_use]
     pub fn catching_up(&self) -> Vec<Member> {
         let topics = &self.endpoint.services.topics;

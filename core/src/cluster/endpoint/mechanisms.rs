@@ -28,7 +28,7 @@ pub fn used_by(node: &Endpoint) -> Mechanisms {
     node.metrics.mechanisms
 }
 
-/// Whether a leaving node has the last complete replica of the map, and stays for another replica.
+/// Whether a leaving node has the last replica with every write, and stays for another replica.
 #[must_use]
 pub fn awaits_replica(node: &Endpoint) -> bool {
     !node.services.map.catching_up(&node.view).is_empty()

@@ -283,7 +283,7 @@ fn own_record(view: &NodeView, with_profile: bool) -> Option<Record<SocketPeer>>
     Some(view.list()?.member(&view.id())?.record(with_profile))
 }
 
-/// Builds a membership message without a digest, so that it triggers no list synchronisation.
+/// Builds a membership message without a digest, so that it triggers no list synchronization.
 fn list_message(kind: Kind<SocketPeer>, records: Vec<Record<SocketPeer>>) -> cluster::Message {
     Neighbors(List(ListMessage { kind, digest: 0, records }))
 }

@@ -1,4 +1,4 @@
-//! Finds the members that keep a sender waiting.
+//! Finds the lagging members that keep a sender waiting.
 //!
 //! A blocked sender is sampled once a second. Backpressure comes and goes, so detection uses
 //! hysteresis: each sample raises or lowers a member's score by one. The member is reported once
@@ -35,8 +35,8 @@ impl Bottlenecks {
         self.next_sample <= now
     }
 
-    /// Records that the sender is waiting for `awaited`. Returns the persistent bottlenecks among
-    /// them.
+    /// Records that the sender is waiting for `awaited`. Returns those of them that keep it
+    /// waiting persistently.
     pub(super) fn sample(&mut self, now: Duration, awaited: &[SocketPeer]) -> Vec<SocketPeer> {
         self.next_sample = now + INTERVAL;
         self.members.retain(|id, score| {

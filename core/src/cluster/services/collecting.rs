@@ -12,7 +12,7 @@
 //! | [`trips`] | sender | measures how well the collector works |
 //! | [`complaints`] | collector | decides to resign |
 //! | [`relays`] | collector | plans the route, and demotes slow relays |
-//! | [`sending`] | collector or relay | goes round a silent child, skips a slow one, and detects overload |
+//! | [`sending`] | collector or relay | goes round a silent child, skips a lagging one, and detects overload |
 //!
 //! All nodes choose the collector by the same hash, so they need no election. The collector sends
 //! each batch to nine members, down a tree that enters each zone once. Faults have these effects:

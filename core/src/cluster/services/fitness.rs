@@ -12,7 +12,7 @@
 //! ```
 //!
 //! A lagging relay excuses only a short lag, because members with a backlog relay for each other. A
-//! slow member among them would otherwise escape all blame, and relay for healthy members later.
+//! member with a slow link among them would otherwise escape all blame, and relay for healthy members later.
 //!
 //! Lagging members rank last, and the others by how recently they were blamed. Blame never expires,
 //! because a leaf of the tree costs nothing, whereas each new trial of a bad relay delays others.

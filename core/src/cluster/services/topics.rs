@@ -90,7 +90,7 @@ pub(crate) struct TopicsService {
     /// The *ticket* of the next publication: the number by which acknowledgements refer to it.
     published: u64,
     confirming: Tracker,
-    /// The topics on which publishing was blocked since the last check for slow subscribers.
+    /// The topics on which publishing was blocked since the last check for lagging subscribers.
     blocked: BTreeSet<Subject>,
     bottlenecks: Bottlenecks,
     fitness: Fitness,

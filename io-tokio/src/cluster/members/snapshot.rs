@@ -50,7 +50,7 @@ impl<T> Snapshot<T> {
         self.slots().filter_map(|slot| Some((&slot.member, slot.state.as_deref()?.as_ref().err()?)))
     }
 
-    /// Whether the node's member list and its map were [up to date](crate::cluster::map::Map::freshness).
+    /// Whether the node's member list and its map were [fresh](crate::cluster::map::Map::freshness).
     ///
     /// A fresh snapshot has each state as it last arrived. A member that returns from a partition
     /// can show its earlier state for about a second.

@@ -1,4 +1,4 @@
-//! Generates a stress scenario with the default settings, a steady load, and one *degraded* member.
+//! Generates a stress scenario with the default settings, a steady load, and one lagging or stalled member.
 //!
 //! That member crashes, pauses or has a bad link. It must not delay the healthy members.
 
@@ -14,7 +14,7 @@ const BEGIN: Duration = Duration::from_secs(5);
 /// The number of rounds of the load; each round publishes one message.
 ///
 /// A publisher has to wait once a subscriber is `Config::lag_allowance` bytes behind. With this few
-/// rounds, that never happens, even if the degraded member receives nothing.
+/// rounds, that never happens, even if that member receives nothing.
 const ROUNDS: u32 = 300;
 
 impl Generator {

@@ -1,5 +1,5 @@
-//! Generates a stress scenario in which busy writers of the map leave slow replicas behind. The other
-//! members then leave, so that the last complete replica has to stay for the slow ones.
+//! Generates a stress scenario in which busy writers of the map skip lagging replicas. The other
+//! members then leave, so that the last replica with every write has to stay for the lagging ones.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::stress::sim::FLUSH_TIMEOUT;
 /// The time at which the links become slow. The cluster has formed by then.
 const BEGIN: Duration = Duration::from_secs(10);
 
-/// The bytes that each writer writes. A writer skips a slow member once 512 KiB are queued for it.
+/// The bytes that each writer writes. A writer skips a lagging member once 512 KiB are queued for it.
 const VOLUMES: [usize; 3] = [300_000, 1_500_000, 2_500_000];
 
 /// The number of bursts in which a writer writes.

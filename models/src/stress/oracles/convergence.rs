@@ -26,7 +26,7 @@ pub(crate) fn obstacle(cluster: &Cluster<'_>, map: &MapOracle) -> Option<String>
         if !process.map.outbox.is_empty() {
             Some(format!("{name} is still writing"))
         } else if !status.synchronized || status.repairing_from.is_some() {
-            Some(format!("{name} is not synchronised"))
+            Some(format!("{name} is not synchronized"))
         } else if status.unstored > 0 || status.store_error.is_some() {
             Some(format!("{name} has not stored its replica"))
         } else if map.shown(pid).values != map.shown(first_pid).values || ours != theirs {

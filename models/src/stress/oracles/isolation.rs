@@ -1,4 +1,4 @@
-//! The stress test's check that one crashed, paused or badly connected (*degraded*) member does not
+//! The stress test's check that one crashed, paused or badly connected member does not
 //! delay the traffic between the healthy members.
 //!
 //! One node publishes, writes and queries in periodic *rounds*. There is no other traffic, so the
@@ -19,7 +19,7 @@ use crate::stress::violation::{Verdict, ensure};
 const MAX_DELAY: Duration = Duration::from_secs(3);
 
 /// The maximum allowed delay of a bulk write. It is longer because such writes are relayed: if the
-/// degraded member is a relay, the members after it must wait for anti-entropy.
+/// faulty member is a relay, the members after it must wait for anti-entropy.
 pub(crate) const MAX_RELAYED_DELAY: Duration = Duration::from_secs(10);
 
 /// Values of at least this many bytes, written in every round, count as bulk writes.

@@ -38,7 +38,7 @@ pub(crate) struct MapOracle {
 struct Replica {
     /// The replica's contents as its watch has shown them, and the versions that it has dropped.
     shown: Shown,
-    /// The writes that the replica must have at its first synchronisation; `None` afterwards.
+    /// The writes that the replica must have at its first synchronization; `None` afterwards.
     owed: Option<Vec<Version>>,
     /// The members that must have the process's last write when it leaves.
     readers: Pids,
@@ -305,7 +305,7 @@ impl MapOracle {
     }
 
     /// The writes that all running members have. Returns an empty list after a recent fault. The
-    /// list is also empty if no member has both finished joining and synchronised its replica.
+    /// list is also empty if no member has both finished joining and synchronized its replica.
     fn common_writes(&self, cluster: &Cluster<'_>) -> Vec<Version> {
         let vouches = |pid| {
             cluster.audiences.is_established(pid)
@@ -320,7 +320,7 @@ impl MapOracle {
         values.copied().filter(is_common).collect()
     }
 
-    /// Checks a replica when it first reports being synchronised. When the replica started, the
+    /// Checks a replica when it first reports being synchronized. When the replica started, the
     /// writes common to all members were recorded in `owed`. The replica must have them now.
     ///
     /// The check is skipped after a recent fault, or if another member has started or stopped
@@ -344,7 +344,7 @@ impl MapOracle {
             ensure!(
                 lacking.is_none(),
                 Convergence,
-                "{} is synchronised without write {}",
+                "{} is synchronized without write {}",
                 process.name,
                 lacking.unwrap_or(&0)
             );

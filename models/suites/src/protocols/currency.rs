@@ -167,7 +167,7 @@ pub(super) fn suites() -> Vec<Suite> {
     suites
 }
 
-/// A cluster of synchronised replicas with these writes.
+/// A cluster of synchronized replicas with these writes.
 fn world<X: Subject>(replicas: &[Writes], losses: u8, claims: &[&'static str]) -> World<X> {
     let peers = || (0..replicas.len() as u8).map(ModelPeer);
     let node = |(me, writes): (ModelPeer, &Writes)| {

@@ -237,7 +237,7 @@ fn split<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case
 }
 
-/// Node 0 writes while node 1 copies node 0's replica. Both nodes are marked as synchronised at the
+/// Node 0 writes while node 1 copies node 0's replica. Both nodes are marked as synchronized at the
 /// start. That makes node 0 pull from node 1 too after a timeout, even though node 0 has more
 /// writes.
 fn racing<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
@@ -411,7 +411,7 @@ fn spreading(spread: Spread) -> Case<Host<Machine>, ()> {
     case
 }
 
-/// The nodes 0 and 1 are synchronised, but only node 0 has the write of the writer 0xb. Node 1 is marked.
+/// The nodes 0 and 1 are synchronized, but only node 0 has the write of the writer 0xb. Node 1 is marked.
 fn lagging<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     let disks = [origin().written(0xb, &[put("b")]), origin(), origin()];
     let mut case = case(&disks, &settings(), &[COMPLETE]);

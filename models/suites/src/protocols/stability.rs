@@ -85,7 +85,7 @@ pub(super) struct Workload {
     pub(super) reader: Reader,
 }
 
-/// The application of a slow member. While it is busy, it reports progress, but refuses new messages.
+/// The application of a lagging member. While it is busy, it reports progress, but refuses new messages.
 #[derive(Clone, Copy)]
 pub(super) enum Reader {
     /// The reader makes no requests. It reads unless the model stops it at the start.

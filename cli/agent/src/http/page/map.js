@@ -11,7 +11,7 @@ function showMap() {
   setText($("usage"), `${many(keys, "key", "keys")}, ${size(bytes)} of ${size(capacity)}`);
   $("replica").classList.toggle("warn", !synchronized || full || commit_overdue || Boolean(store_error));
   setText($("replica"), [
-    synchronized ? "Synchronised" : "Not synchronised yet, so keys may be missing or stale",
+    synchronized ? "Synchronized" : "Not synchronized yet, so keys may be missing or stale",
     full && "full, so keys are missing",
     store_error ? `cannot be stored: ${store_error}` : durable ? "durable" : "in memory only",
     commit_overdue && "a commit is overdue, so check the disk",

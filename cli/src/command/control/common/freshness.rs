@@ -33,8 +33,8 @@ impl FreshnessFlag {
             return self.check(mark.stale.as_ref());
         }
         match &mark.stale {
-            Some(stale) => log_warn(format_args!("the map is not synchronised, so {stale}")),
-            None => log_warn("the map is not synchronised, or is full, so the answer may be stale"),
+            Some(stale) => log_warn(format_args!("the replica may lack writes, so {stale}")),
+            None => log_warn("the replica may lack writes, so the answer may be stale"),
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ use crate::command::support::output::{Output, log_warn, printable};
 /// How often the command checks that the node still responds, during a long deletion.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The time limit for the lookups behind `hint`. Reads block on a node that is not synchronised,
+/// The time limit for the lookups behind `hint`. Reads block on a node that is not synchronized,
 /// and must not delay the delete for long.
 const HINT_TIMEOUT: Duration = Duration::from_secs(1);
 

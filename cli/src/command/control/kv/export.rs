@@ -66,7 +66,7 @@ impl Export {
     fn print_stored(&self, path: &Path, prefix: &str, lines: &mut Lines) -> Result<()> {
         let snapshot = read_data_dir(path).map_err(advise)?;
         if snapshot.is_partial() {
-            self.tolerate("the stored map was never synchronised, or was full")?;
+            self.tolerate("the stored map was never synchronized, or was full")?;
         }
         let mut items = snapshot.items().filter(|item| item.key().starts_with(prefix));
         Ok(items.try_for_each(|item| lines.add(&item.into()))?)

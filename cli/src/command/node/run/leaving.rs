@@ -11,7 +11,7 @@ use crate::command::support::output::log_info;
 use crate::command::support::signals::{Signals, postpone_forced_exit};
 
 /// How long a leaving node waits for other members to receive its messages. The wait is extended
-/// while a subscriber or a replica is catching up.
+/// for a lagging subscriber or replica.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often a long flush is checked for progress.
@@ -34,7 +34,7 @@ pub(super) async fn leave(cluster: &Cluster, signals: &mut Signals) -> Result<()
     }
     if let awaited @ [_, ..] = &cluster.diagnostics().catching_up()[..] {
         log_info(format_args!(
-            "waiting for subscribers or replicas to catch up: {}; another Ctrl-C or SIGTERM leaves without them",
+            "waiting for subscribers or replicas that are lagging: {}; another Ctrl-C or SIGTERM leaves without them",
             listed(awaited)
         ));
     }

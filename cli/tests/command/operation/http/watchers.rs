@@ -39,7 +39,7 @@ impl<'a> Node<'a> {
         let line = process.wait_for_stderr("serving http://");
         let (_, site) = line.trim_end().split_once("http://").expect("an address");
         let at = address(&mut process);
-        nodes.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+        nodes.wait_for(&at, "a synchronized map", |status| status["map"]["synchronized"] == true);
         Self { nodes, process, at, site: site.into() }
     }
 

@@ -50,7 +50,7 @@ fn a_node_that_is_cut_off_exports_only_on_demand() {
     let nodes = Nodes::of("kv-cut-off");
     let (_node, at, site) = server(&nodes, &["--expected-size", "1"]);
     let ask = |words: &[&str]| nodes.ask(&[words, &["--node", &at]].concat(), "");
-    nodes.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+    nodes.wait_for(&at, "a synchronized map", |status| status["map"]["synchronized"] == true);
     ask(&["kv", "put", "app/a", "1"]);
     let (other, _) = nodes.node(&["--join", &at]);
     nodes.wait_for(&at, "the other node", |status| members(status, "alive") == 2);

@@ -39,7 +39,7 @@ impl Nodes {
         let serving = process.wait_for_stderr("serving http://");
         let (_, site) = serving.trim_end().split_once("http://").expect("an address");
         let at = crate::run::address(&mut process);
-        self.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+        self.wait_for(&at, "a synchronized map", |status| status["map"]["synchronized"] == true);
         (Replica { nodes: self, process, at }, site.into())
     }
 }

@@ -88,7 +88,7 @@ fn a_data_directory_that_cannot_be_used_is_refused_with_the_reason() {
     fs::write(&file, settings("'1 MiB'")).expect("a file of the test");
     let mut node = nodes.replica(&["--config", &file]);
     node.ok("put a 1 --stored");
-    assert!(nodes.ask(&["status"], "").out.contains("of 1.00 MiB; synchronised; durable"));
+    assert!(nodes.ask(&["status"], "").out.contains("of 1.00 MiB; synchronized; durable"));
     assert!(refusal(&["--config", &file]).contains("another node uses the data directory"));
     fs::write(&file, settings("1000").replace("/a\"", "/b\"")).expect("our file");
     node.process.signal("HUP");

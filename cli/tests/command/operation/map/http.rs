@@ -33,7 +33,7 @@ fn document(text: &str) -> Value {
 fn keys_are_written_read_listed_and_watched() {
     let nodes = Nodes::of("kv-http");
     let (node, at, site) = server(&nodes, &["--expected-size", "1"]);
-    nodes.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+    nodes.wait_for(&at, "a synchronized map", |status| status["map"]["synchronized"] == true);
     let mut watch = stream(&site, "/watch?prefix=a+%C3%BC");
     watch.wait_for(r#"data: {"event":"end_of_snapshot","synchronized":true}"#);
 

@@ -11,7 +11,7 @@ use crate::protocols::currency::synchronization;
 /// The settings.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The settings of the first synchronisation.
+    /// The settings of the first synchronization.
     pub synchronization: synchronization::Settings,
     /// The length of a *round*, the unit in which the age of a missing write is counted.
     pub round: Ticks,
@@ -39,7 +39,7 @@ pub struct Settings {
 pub enum Status {
     /// Entries did not fit into the replica.
     Full,
-    /// The replica has not caught up with the cluster since the node started.
+    /// The replica has not made its first copy since the node started.
     Unsynchronized,
     /// The node was certainly cut off, and now reaches a member of the other side.
     Outdated,
@@ -180,9 +180,9 @@ pub enum Request<P: Peer> {
     Finished,
     /// The comparison has timed out, was given up, or has met entries that did not fit.
     Failed,
-    /// A request for the first synchronisation.
+    /// A request for the first synchronization.
     Synchronize(synchronization::Request<P>),
-    /// The first synchronisation has found no complete replica, and needs none.
+    /// The first synchronization has found no complete replica, and needs none.
     Synchronized,
     /// The node is in an outage. The caller repeats this request once per probe interval.
     CutOff {
@@ -249,6 +249,6 @@ pub enum Timer {
     Recovery,
     /// Repeats the survey. Armed while the node leaves.
     Survey,
-    /// A timer of the first synchronisation.
+    /// A timer of the first synchronization.
     Synchronization(synchronization::Timer),
 }

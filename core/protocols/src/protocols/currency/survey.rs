@@ -1,7 +1,7 @@
 //! Keeps a leaving node from taking the last complete replica of the map with it.
 //!
 //! ```text
-//! when a node with a synchronised replica begins to leave
+//! when a node with a synchronized replica begins to leave
 //!   needed ← its count of the writes of each busy writer, of the latest writers, and of the first one
 //!   survey the members, again and again: ask for their status and for these counts
 //! the node may leave once

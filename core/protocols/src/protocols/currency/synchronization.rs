@@ -1,21 +1,21 @@
 //! Decides when a new node's replica of the [map](crate::protocols::map) has caught up with the
-//! cluster, and so counts as *synchronised*.
+//! cluster, and so counts as *synchronized*.
 //!
 //! The node is *ready* once it has joined or founded a cluster. An *attempt* is one round of
 //! comparisons with neighbours. A *zone* is a group of nearby nodes, such as a data centre.
 //!
 //! ```text
-//! from the moment at which the node is ready, until its replica is synchronised:
+//! from the moment at which the node is ready, until its replica is synchronized:
 //!   compare replicas with a few neighbours, ten times per probe interval
 //!     during the first interval, prefer neighbours in the same zone
-//! the replica becomes synchronised when any of these holds:
-//!   it has every entry of a synchronised replica
+//! the replica becomes synchronized when any of these holds:
+//!   it has every entry of a synchronized replica
 //!   it has every entry of every neighbour's replica
-//!   no synchronised neighbour is found within the timeout
+//!   no synchronized neighbour is found within the timeout
 //! ```
 //!
 //! [`Currency`](super::Currency) checks the first condition. The second covers a new cluster, in which no replica
-//! is synchronised yet. The third ends the wait if the neighbours run no map, or if there are too
+//! is synchronized yet. The third ends the wait if the neighbours run no map, or if there are too
 //! many to ask them all. The last two conditions apply only if the node believes that its
 //! neighbours make up most of the cluster (`Replica::sees_the_cluster`).
 
@@ -29,12 +29,12 @@ use serde::{Deserialize, Serialize};
 /// The number of neighbours to compare with in one attempt.
 const ASKED: usize = 3;
 
-/// The first synchronisation; see the [module documentation](self).
+/// The first synchronization; see the [module documentation](self).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Synchronization<P: Peer> {
     settings: Settings,
-    /// Whether the node is ready, and its replica is not synchronised.
+    /// Whether the node is ready, and its replica is not synchronized.
     is_running: bool,
     armed: BTreeSet<Timer>,
     /// The neighbours whose entries this replica is known to have.
@@ -48,8 +48,8 @@ pub struct Settings {
     pub retry: Ticks,
     /// The probe interval.
     pub period: Ticks,
-    /// The stall timeout: how long to wait for a synchronised neighbour before the replica counts
-    /// as synchronised anyway.
+    /// The stall timeout: how long to wait for a synchronized neighbour before the replica counts
+    /// as synchronized anyway.
     pub timeout: Ticks,
 }
 
@@ -75,9 +75,9 @@ pub struct Replica<P: Peer> {
 pub enum Request<P: Peer> {
     /// The node is ready, and an attempt [is due](Synchronization::is_due).
     Attempt(Replica<P>),
-    /// The node is no longer ready, or the replica is synchronised.
+    /// The node is no longer ready, or the replica is synchronized.
     Stop,
-    /// A neighbour whose replica is synchronised has sent its digest (a summary of that replica).
+    /// A neighbour whose replica is synchronized has sent its digest (a summary of that replica).
     /// So there is a replica to catch up with, and the node keeps waiting.
     Digest,
     /// The replica has every entry that this neighbour's replica had.
@@ -90,7 +90,7 @@ pub enum Request<P: Peer> {
 pub enum Notice<P: Peer> {
     /// Compare the replica with this neighbour's.
     Compare(P),
-    /// Treat the replica as synchronised.
+    /// Treat the replica as synchronized.
     Synchronized,
 }
 
@@ -100,7 +100,7 @@ pub enum Notice<P: Peer> {
 pub enum Timer {
     /// No attempt is due.
     Attempt,
-    /// The node still waits for a synchronised neighbour (`Settings::timeout`). This timer restarts
+    /// The node still waits for a synchronized neighbour (`Settings::timeout`). This timer restarts
     /// whenever there is a reason to keep waiting.
     Quiet,
     /// A member may have entries that this node lacks.

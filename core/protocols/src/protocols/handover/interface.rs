@@ -22,7 +22,7 @@ pub const MAX_SHARDS: u32 = 1 << 16;
 /// The maximum size of a shard state that can be transferred, in bytes.
 pub const MAX_STATE: usize = 64 << 20;
 
-/// The handover settings. The limits apply per receiver, so that a slow receiver does not delay the
+/// The handover settings. The limits apply per receiver, so that a lagging receiver does not delay the
 /// others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {

@@ -13,7 +13,7 @@
 //! *stagger*.
 //!
 //! All receivers share this node's uplink, on which an established transfer can starve a new one.
-//! So states that fill a whole window go to one receiver at a time. One slow receiver must not
+//! So states that fill a whole window go to one receiver at a time. One lagging receiver must not
 //! block the rest, though. A further receiver is therefore admitted in either of two cases:
 //!
 //! - No shard has been released for five staggers.

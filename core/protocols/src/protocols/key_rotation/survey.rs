@@ -128,7 +128,7 @@ impl<P: Peer> Survey<P> {
         self.0.iter().map(|(_, keys)| progress(keys.as_ref(), next)).min().unwrap_or(Progress::Done)
     }
 
-    /// The stragglers: the members with the least [`progress`](Self::progress), for which the
+    /// The members with the least [`progress`](Self::progress), for which the
     /// others wait.
     #[must_use]
     pub fn last(&self, next: KeyId) -> Vec<P> {

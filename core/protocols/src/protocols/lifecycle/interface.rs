@@ -50,7 +50,7 @@ pub struct Settings {
     pub flush_delay: Ticks,
     /// The time between the acknowledgement requests of a flush.
     pub flush_retry: Ticks,
-    /// The number of acknowledgement requests after which a member is overdue.
+    /// The number of acknowledgement requests after which a member's answer is overdue.
     pub flush_attempts: u8,
     /// How long a leaving node waits for the handshakes that it needs to announce its departure.
     pub linger: Ticks,
@@ -191,7 +191,7 @@ pub struct Work {
     pub is_answering: bool,
     /// Whether the services have nothing left to wait for.
     pub is_flushed: bool,
-    /// Whether a subscriber is still catching up, or shards are moving. The flush timeout is
+    /// Whether a subscriber is still lagging, or shards are moving. The flush timeout is
     /// suspended meanwhile.
     pub is_draining: bool,
     /// Whether the node still repeats the announcement of its departure. The wait for handshakes

@@ -14,7 +14,7 @@
 //!
 //! The flush waits for every live member. One acknowledgement would not be enough, because that
 //! member might leave before passing the messages on. The flush does not time out while a
-//! subscriber is still catching up, or shards are moving.
+//! subscriber is still lagging, or shards are moving.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem;

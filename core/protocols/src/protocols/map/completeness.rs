@@ -1,7 +1,7 @@
-//! Tracks whether a replica is *complete*: synchronised, not full, and without a *mark*.
+//! Tracks whether a replica is *complete*: synchronized, not full, and without a *mark*.
 //!
 //! The caller marks a replica that may lack writes, which a node learns from the
-//! `currency` protocol. The digests of an incomplete replica claim to be unsynchronised, so no new node
+//! `currency` protocol. The digests of an incomplete replica claim to be unsynchronized, so no new node
 //! takes a copy of that replica for the whole map.
 
 use rumormill_contract::Peer;
@@ -37,8 +37,8 @@ impl Completeness {
 }
 
 impl<P: Peer> Map<P> {
-    /// Whether the replica is synchronised. It becomes so by catching up with a synchronised
-    /// replica, or when the caller [declares](super::Request::Synchronized) it synchronised.
+    /// Whether the replica is synchronized. It becomes so by catching up with a synchronized
+    /// replica, or when the caller [declares](super::Request::Synchronized) it synchronized.
     #[must_use]
     pub fn is_synchronized(&self) -> bool {
         use Completeness::{Marked, Synchronized};

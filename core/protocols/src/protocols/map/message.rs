@@ -79,7 +79,7 @@ pub struct Digest {
 }
 
 impl Digest {
-    /// Whether its sender is [synchronised](super::Map::is_synchronized).
+    /// Whether its sender is [synchronized](super::Map::is_synchronized).
     #[must_use]
     pub fn is_synchronized(&self) -> bool {
         self.is_synchronized

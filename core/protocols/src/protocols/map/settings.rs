@@ -3,7 +3,7 @@
 //! Replicas repair lost writes by anti-entropy. They periodically exchange *digests*, which contain
 //! a hash (*fingerprint*) of the replica. If these differ, one replica runs a *pass*, which
 //! compares key ranges and fetches the differences. A replica is *full* if it had to reject entries
-//! for lack of space, and *synchronised* once it has caught up with the cluster after starting.
+//! for lack of space, and *synchronized* once it has made its first copy of the map.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -125,7 +125,7 @@ pub enum Request<P: Peer> {
     Expire(String),
     /// Sends a digest to this peer now.
     Compare(P),
-    /// Declares the replica synchronised. Used when there is no synchronised node to copy from.
+    /// Declares the replica synchronized. Used when there is no synchronized node to copy from.
     Synchronized,
     /// The driver, which runs this protocol, lacked the memory for an incoming message with entries
     /// and dropped it. The replica then counts as full.

@@ -30,7 +30,7 @@
 use rumormill_contract::Peer;
 use serde::{Deserialize, Serialize};
 
-/// The state of member list synchronisation.
+/// The state of member list synchronization.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[doc(alias = "anti-entropy")]

@@ -231,7 +231,7 @@ impl<P: Peer> Topics<P> {
 
     /// Bypasses a relay. If the relay has the batch and is responsive, either end of the hop may be
     /// at fault, so the child is bypassed, too. The relay is then spared if the child has the worse
-    /// rank. Otherwise degraded leaves would drive the healthy relays out of the tree.
+    /// rank. Otherwise lagging leaves would drive the healthy relays out of the tree.
     fn bypass(&mut self, relay: &Recipient, child: P) {
         let Some(id) = decode(&relay.peer).filter(|it| self.links.contains_key(it)) else { return };
         let patience = self.settings.patience;

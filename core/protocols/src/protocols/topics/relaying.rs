@@ -54,7 +54,7 @@ impl Link {
     }
 
     /// Whether the member's unacknowledged batches are probably still travelling down the tree. A
-    /// few large batches can fill its window even though the member is not slow.
+    /// few large batches can fill its window even though the member is not lagging.
     pub(super) fn is_in_transit(&self) -> bool {
         !self.detours.is_empty() && self.outbox.batches() < LEVELS && !self.is_silent()
     }

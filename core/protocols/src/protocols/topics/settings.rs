@@ -38,7 +38,7 @@ pub struct Settings {
     /// The number of children per relay. Up to `fanout²` subscribers in one zone get direct copies.
     #[serde(default = "fanout")]
     pub fanout: usize,
-    /// How many bytes a publisher may queue for one slow member after that member's send window has
+    /// How many bytes a publisher may queue for one lagging member after that member's send window has
     /// filled, or its reader has asked for a pause. A subscription may fall behind the other
     /// subscriptions of its node by the same amount.
     #[serde(default)]

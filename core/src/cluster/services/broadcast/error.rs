@@ -34,11 +34,11 @@ pub enum SendError {
     )]
     NotJoined,
     /// The member list may lack members; see [`Requirement::trust_member_list`](crate::cluster::Requirement::trust_member_list).
-    #[error("{0}, so the message was not sent")]
+    #[error("{0}, so nothing was sent")]
     Uncertain(Uncertainty),
     /// The number of recipients is below the [required
     /// number](crate::cluster::Requirement::at_least) of acknowledgements.
-    #[error("{needed} members must have the message, but only {known} count")]
+    #[error("{needed} members must have it, but only {known} count")]
     #[non_exhaustive]
     TooFewRecipients {
         /// The number of recipients.
@@ -95,7 +95,7 @@ impl SendError {
                 "try again shortly, and if the error persists, check the node's seeds and the network"
             }
             Self::Uncertain(why) => {
-                return Some(String::from("wait, or send with `trust_member_list`") + remedy(why));
+                return Some(String::from("wait, or set `trust_member_list`") + remedy(why));
             }
             Self::TooFewRecipients { .. } => "wait, or require fewer",
             Self::NoRecipients => "check the tags, or the name",

@@ -73,24 +73,24 @@ pub struct MapStatus {
     pub bytes: u64,
     /// The [limit](crate::cluster::Config::map_capacity) for `bytes`.
     pub capacity: u64,
-    /// Whether the first synchronisation is complete: the replica has caught up with the state that
+    /// Whether the replica has made its first copy of the map, and so has the state that
     /// the cluster had when this node joined.
     pub synchronized: bool,
-    /// Whether the replica is synchronised, or was loaded from a store that was. Otherwise a missing key
+    /// Whether the replica is synchronized, or was loaded from a store that was. Otherwise a missing key
     /// says nothing about the cluster's map.
     #[serde(skip)]
     pub has_copy: bool,
     /// Whether a rolling restart must wait for this node. This is true during the first
-    /// synchronisation, and while a restarted node waits for its former cluster to contact it.
+    /// synchronization, and while a restarted node waits for its former cluster to contact it.
     ///
-    /// Catching up ends as soon as no neighbour has writes that this node lacks. `synchronized` is
+    /// This ends as soon as no neighbour has writes that this node lacks. `synchronized` is
     /// stricter: it also requires the node to see a majority of the members.
     pub catching_up: bool,
     /// Whether the replica may have missed writes during a partition or a pause. This stays true
-    /// until the node has synchronised with one of the members that were unreachable.
+    /// until the node has synchronized with one of the members that were unreachable.
     pub outdated: bool,
     /// Whether the replica has known for some seconds that it lacks writes, for example because a writer
-    /// has left it behind.
+    /// has skipped it.
     #[serde(default)]
     pub lagging: bool,
     /// Whether entries are missing from the replica because it reached its capacity.

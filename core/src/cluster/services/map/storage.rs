@@ -128,7 +128,7 @@ impl Storage {
         self.stored.seen.prefix(writer)
     }
 
-    /// Whether the stored replica has been synchronised, in this run or an earlier one.
+    /// Whether the stored replica has been synchronized, in this run or an earlier one.
     pub(super) fn is_complete(&self) -> bool {
         self.stored.is_complete
     }
@@ -249,7 +249,7 @@ impl Storage {
         // Before the node has joined, the members that it sees may not be its cluster.
         let has_new_members = mem::take(&mut self.has_new_members) && !lifecycle.is_unjoined();
         let members = has_new_members.then(|| lifecycle.members_to_remember());
-        // A replica that was stored as complete stays complete while it synchronises after a
+        // A replica that was stored as complete stays complete while it synchronizes after a
         // restart.
         let is_complete = !map.is_full() && (map.is_synchronized() || self.stored.is_complete);
         let is_current = self.error.is_none()

@@ -85,7 +85,7 @@ impl Ask {
     }
 
     /// Whether the payload is long, and the paths to all recipients are full. One free path is
-    /// enough, so that a slow member does not delay the query to the other members.
+    /// enough, so that a lagging member does not delay the query to the other members.
     pub(super) fn needs_path(&self, view: &NodeView, is_full: impl Fn(SocketPeer) -> bool) -> bool {
         let mut others = self.members.iter().copied().filter(|id| *id != view.id()).peekable();
         self.is_long() && others.peek().is_some() && others.all(is_full)

@@ -1,5 +1,5 @@
 //! A steady load for the stress test: one node publishes, writes and queries at a fixed rate, and
-//! all other members subscribe. It is used to check that one slow member does not delay the others.
+//! all other members subscribe. It is used to check that one lagging member does not delay the others.
 
 use std::time::Duration;
 

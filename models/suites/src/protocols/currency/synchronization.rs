@@ -1,4 +1,4 @@
-//! Suites for the first synchronisation of the map, in timed models.
+//! Suites for the first synchronization of the map, in timed models.
 //!
 //! A starting node asks its neighbours for *digests* (summaries) of their replicas, and *pulls* the
 //! entries that it lacks. If it makes no progress within the *stall timeout*, it stops waiting for
@@ -6,7 +6,7 @@
 //!
 //! The model:
 //! - Each node starts with its own entries. A replica is the set of nodes whose entries it has.
-//! - Only node 0 becomes ready and synchronises. It discovers the other nodes at any time.
+//! - Only node 0 becomes ready and synchronizes. It discovers the other nodes at any time.
 //! - A pull takes longer than the stall timeout.
 //! - A neighbour with a map answers before that timeout, since messages take no time and at most
 //!   one is lost.
@@ -113,7 +113,7 @@ struct Host<X> {
 enum Map {
     Missing,
     Starting,
-    /// The replica is synchronised, but serves no pull.
+    /// The replica is synchronized, but serves no pull.
     Busy,
     Synchronized,
 }
@@ -172,8 +172,8 @@ impl<X: Protocol<ModelPeer>> Host<X> {
         self.step(context, |machine, context| machine.on_request(context, recast(&request)));
     }
 
-    /// Starts a synchronisation attempt if one is due, and stops the attempts once the replica is
-    /// synchronised. Called after every input.
+    /// Starts a synchronization attempt if one is due, and stops the attempts once the replica is
+    /// synchronized. Called after every input.
     fn proceed(&mut self, context: &mut Cx<'_, X>) {
         if self.is_ready
             && self.map == Map::Starting

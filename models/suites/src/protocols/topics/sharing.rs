@@ -49,7 +49,7 @@ fn slow_reader() -> Vec<Step> {
     vec![Step::Subscribe { pattern, reads: false }, Step::Report(Report::Working)]
 }
 
-/// Runs the model in synchronous rounds. A slow subscriber then always renews its request to pause
+/// Runs the model in synchronous rounds. A lagging subscriber then always renews its request to pause
 /// the publisher before that request expires.
 fn in_rounds<X: Protocol<ModelPeer>>(mut case: World<X>) -> World<X> {
     case.setting.scheduler = Scheduler::Rounds;

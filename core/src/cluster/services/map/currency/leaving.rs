@@ -1,4 +1,4 @@
-//! Starts and ends the survey by which a leaving node looks for another complete replica.
+//! Starts and ends the survey by which a leaving node looks for another replica with every write.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -21,7 +21,7 @@ pub(crate) struct Leaving {
     busy_at: Option<Duration>,
     /// When the node stops waiting regardless of progress.
     deadline: Option<Duration>,
-    /// The members that were catching up when this node left with the last complete replica.
+    /// The members that lacked writes when this node left with the last replica that had them all.
     pub(crate) incomplete: Vec<Member>,
 }
 
@@ -59,7 +59,7 @@ impl Leaving {
         if has_given_up { Vec::new() } else { machine.dependents() }
     }
 
-    /// Ends the survey. After a flush, warns of each member that has no complete replica to copy.
+    /// Ends the survey. After a flush, warns of each member that can fetch its missing writes nowhere.
     pub(crate) fn close(
         &mut self,
         cx: &mut Cx<'_>,

@@ -32,7 +32,7 @@ pub enum Change<T = Item> {
     /// unreachable. So the deletes that follow may only mean that this node is cut off. Yielded
     /// only by watches that report freshness.
     Stale(Stale),
-    /// The node considers its replica up to date, and the watch has caught up with it. This follows
+    /// The replica is fresh, and the watch has yielded all its changes. This follows
     /// the snapshot and each stale period. Yielded only by watches that report freshness.
     Fresh,
 }

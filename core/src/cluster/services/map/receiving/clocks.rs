@@ -36,7 +36,7 @@ use crate::transport::frame::{Receipt, WritesAck};
 /// The writer id that marks a clock message. Real ids are random 128-bit numbers.
 pub(crate) const NO_WRITER: u128 = 0;
 
-/// Clock offsets up to this value are not reported. Synchronised clocks differ by far less.
+/// Clock offsets up to this value are not reported. Synchronized clocks differ by far less.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
 /// The margin, in microseconds, within which a future timestamp counts as inherited from the key's

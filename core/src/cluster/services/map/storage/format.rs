@@ -127,7 +127,7 @@ impl Snapshot {
 
     /// Whether the replica may lack keys. A replica is partial when it is new or becomes
     /// [full](crate::cluster::map::MapStatus::full), and stays partial until it has been
-    /// [synchronised](crate::cluster::map::MapStatus::synchronized). Releases up to 0.1.2 do not record this.
+    /// [synchronized](crate::cluster::map::MapStatus::synchronized). Releases up to 0.1.2 do not record this.
     #[must_use]
     pub fn is_partial(&self) -> bool {
         !self.is_complete

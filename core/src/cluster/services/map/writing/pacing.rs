@@ -1,7 +1,7 @@
 //! Decides when a writer of the map has to wait.
 //!
-//! Anti-entropy repairs what a slow member misses, so the writer *skips* a slow minority. It waits
-//! only when most of its recipients are behind, which means that the writer itself is too fast.
+//! Anti-entropy repairs what a lagging member misses, so the writer *skips* a lagging minority. It waits
+//! only when most of its recipients are lagging, which means that the writer itself is too fast.
 //!
 //! A skipped member must [learn](super::polling) that it is stale.
 

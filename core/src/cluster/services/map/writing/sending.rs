@@ -1,4 +1,4 @@
-//! Hands the map's messages to the transport. Writes for a member that is far behind are dropped,
+//! Hands the map's messages to the transport. Writes for a member that lags by too much are dropped,
 //! and left to anti-entropy. The member is told so, and then marks its reads sooner.
 //!
 //! A write skips a member once 2 MiB of writes are queued for it, or 512 KiB on a slow link.

@@ -1,4 +1,4 @@
-//! Keeps the queue of writes short for a member that stays behind.
+//! Keeps the queue of writes short for a member that keeps lagging.
 //!
 //! Such a member fetches what it lacks from other replicas. It would also fetch the writes that wait
 //! for it in a long queue, so each of those writes would cross its slow link twice. It might then never
@@ -6,14 +6,14 @@
 //!
 //! ```text
 //! every period of the map
-//!   a member is slow once its queue has been longer than LONG for STANDING periods
-//!   it stays slow until its queue has been short for CALM periods
-//!   if the slow members stand for a minority of the recipients then
+//!   a member is lagging once its queue has been longer than LONG for STANDING periods
+//!   it stays lagging until its queue has been short for CALM periods
+//!   if the lagging members stand for a minority of the recipients then
 //!     drop the writes in each queue that is still longer than LONG
-//!     a write skips a slow member whose queue is longer than SHORT
+//!     a write skips a lagging member whose queue is longer than SHORT
 //! ```
 //!
-//! If most recipients are slow, the writer itself is too fast, and has to wait for them.
+//! If most recipients are lagging, the writer itself is too fast, and has to wait for them.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -30,20 +30,20 @@ const LONG: Duration = Duration::from_secs(2);
 /// This many periods let the congestion window of a long link grow, which shortens the wait.
 const STANDING: u8 = 3;
 
-/// The longest wait in the queue of a slow member.
+/// The longest wait in the queue of a lagging member.
 const SHORT: Duration = Duration::from_millis(500);
 
 /// A queue of fewer bytes is short in any case. A writer that has queued more polls the members.
 const FEW: usize = 32 << 10;
 
-/// The number of periods with a short queue after which a member is no longer slow.
+/// The number of periods with a short queue after which a member is no longer lagging.
 const CALM: u8 = 10;
 
 #[derive(Default)]
 pub(crate) struct Shedding {
     /// The members with a long queue, each with the number of periods for which it has been long.
     standing: BTreeMap<SocketPeer, u8>,
-    /// The slow members, each with the number of periods for which its queue has been short.
+    /// The lagging members, each with the number of periods for which its queue has been short.
     slow: BTreeMap<SocketPeer, u8>,
     is_minority: bool,
 }
