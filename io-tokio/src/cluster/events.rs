@@ -31,6 +31,9 @@ impl Cluster {
     /// are created. Before the first call there is no backpressure: the node keeps the latest 16
     /// MiB, and reports earlier messages as missed. Drop a stream that you no longer read.
     ///
+    /// A message's payload shares a buffer of up to 16 KiB with other messages. Copy a short payload
+    /// if you keep it for long.
+    ///
     /// Most programs match only `Message`, `Missed`, `Joined`, `Failed`, `Recovered`, `Left` and `Warning`.
     /// About half of the variants of [`Event`] never appear here. They are the results and requests of an
     /// [`Endpoint`](super::Endpoint), which `Cluster` returns from its methods or handles itself.

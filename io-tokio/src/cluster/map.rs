@@ -29,7 +29,8 @@
 //!
 //! A data directory holds the map in the file `map.redb`. The file is not encrypted, and takes two
 //! to four times the size of the map. A write usually reaches the disk within milliseconds;
-//! [`ConfirmedWrite::stored`] waits for that.
+//! [`ConfirmedWrite::stored`] waits for that. After many deletes, the file shrinks once the map has
+//! stopped shrinking for some seconds.
 //!
 //! - If the disk is full or fails, the node keeps serving reads. It warns, refuses writes, and
 //!   acknowledges nothing as stored.

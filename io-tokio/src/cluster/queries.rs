@@ -45,7 +45,7 @@
 //! |---|---|
 //! | a handler's name | the same rules as for a [topic's name](super::topics) |
 //! | a payload, or a reply | 1 MiB; 1 KiB for the text of an error |
-//! | sending rate of one query | 128 members every 10 ms |
+//! | sending rate of one query | 128 members in each round trip, and at least every 10 ms |
 //! | registered handlers | 1,024 on a node |
 //! | running handlers | 1,024 on a node, and a reserve of 256 for handlers with few queries in progress. Beyond that, a call fails with `Busy`. |
 //! | slots for the queries that a node has sent | 2,048, and a reserve of 256 for handlers with few open queries |
