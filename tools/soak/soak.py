@@ -6,12 +6,13 @@
 
 The nodes read their seeds from a file, which changes with each replacement.
 
-Broadcasts, writes of the map, topics and queries go on all the time. At the end, each member list
-must be correct, each node must have each message, and the replicas must agree. Apart from the map,
-the memory must stay below its bound. From half an hour on, it must also level off: while it grows,
-the soak goes on, for up to 45 minutes more. Replaying the recorded datagrams must change nothing,
-and stored writes must survive a kill of all nodes. The nodes run on this host, in their own network
-namespace, which needs `unshare` and `ip`. Over TCP or TLS nothing is recorded or replayed.
+Broadcasts, writes of the map, watched member states, topics and queries go on all the time. At the
+end, each member list and each watch must be correct, each node must have each message, and the
+replicas must agree. Apart from the map, the memory must stay below its bound. From half an hour on,
+it must also level off: while it grows, the soak goes on, for up to 45 minutes more. Replaying the
+recorded datagrams must change nothing, and stored writes must survive a kill of all nodes. The
+nodes run on this host, in their own network namespace, which needs `unshare` and `ip`. Over TCP or
+TLS nothing is recorded or replayed.
 
 Finally, three new nodes rewrite a large map, within the same bound on memory.
 """
@@ -42,6 +43,7 @@ from replay import check_replay
 from rewriting import VALUE_SIZES, rewrite
 from service import Service
 from serving import UNLISTED, Serving
+from states import States
 from topics import Topics
 from writes import Writes
 
@@ -188,6 +190,7 @@ def soak(group: Serving, recording: Recording | None, seed: int, seconds: float)
     writes = Writes(group, Random(seed))
     services = {
         "map": writes,
+        "states": States(group, Random(seed)),
         "topics": Topics(group, Random(seed)),
         "queries": Queries(group, Random(seed)),
     }
@@ -233,7 +236,7 @@ def table(of: dict[str, Any], size: int) -> str:
         "group": f"{size} nodes, {of['minutes']:g} minutes",
         **{
             name: ", ".join(f"{count:,} {kind}" for kind, count in sorted(of[name].items()))
-            for name in ("faults", "forgotten", "map", "topics", "queries", "connections")
+            for name in ("faults", "forgotten", "map", "states", "topics", "queries", "connections")
             if name in of
         },
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",

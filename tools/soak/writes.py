@@ -12,11 +12,14 @@ from agents import Agents, Run
 from control import call
 from service import Service
 
+PREFIX = "soak/"
+
 WANTED = {"share": 0.75, "within_ms": 10_000}
 """Three quarters include a node that is never killed."""
 
 REQUIREMENTS: dict[str, dict[str, Any]] = {
-    "local": {},
+    "local": {"local": True},
+    "plain": {},
     "confirmed": {"wanted": WANTED},
     "stored": {"wanted": {**WANTED, "stored": True, "tags": {"disk": "yes"}}},
 }
@@ -66,7 +69,7 @@ class Writes(Service):
     def operate(self, ready: list[Run]) -> None:
         """Writes a key, sometimes on two nodes at once."""
         self.rounds += 1
-        key = f"soak/{self.rounds // ROUNDS_PER_KEY + self.random.randrange(KEYS_IN_USE)}"
+        key = f"{PREFIX}{self.rounds // ROUNDS_PER_KEY + self.random.randrange(KEYS_IN_USE)}"
         writers = self.random.sample(ready, self.random.choice((1, 1, 1, 2)))
         self.seen["conflicts"] += len(writers) - 1
         for run in writers:
@@ -81,8 +84,8 @@ class Writes(Service):
         def take(response: Any) -> None:
             write.end = time.monotonic()
             if response:
-                outcome = "met" if write.requirement == "local" else response["written"]["outcome"]
-                write.is_met = outcome == "met"
+                is_confirmed = "wanted" in REQUIREMENTS[write.requirement]
+                write.is_met = not is_confirmed or response["written"]["outcome"] == "met"
             self.seen[f"{write.requirement} {kind}s" if write.is_met else "unconfirmed"] += 1
 
         fields = {"key": key, **({"text": value} if value else {})}
@@ -117,7 +120,8 @@ class Writes(Service):
     def _replica(self, run: Run) -> tuple[dict[str, tuple[str, int]], bool]:
         """The values with their timestamps, and whether the node is synchronized."""
         items = {}
-        with self.agents.connect(run, {"list": {"prefix": ""}}) as client, client.makefile() as it:
+        request = {"list": {"prefix": PREFIX}}
+        with self.agents.connect(run, request) as client, client.makefile() as it:
             while (line := json.loads(it.readline()))["event"] == "put":
                 items[line["key"]] = (line["text"], line["timestamp"])
         return items, line["synchronized"]
