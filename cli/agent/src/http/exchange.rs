@@ -18,6 +18,15 @@ use crate::protocol::freshness::Staleness;
 use crate::service::freshness::StaleRead;
 use crate::service::{IDLE_TIMEOUT, Service, count_slow};
 
+/// The flags that the agent's advice can name, each with its URL parameter.
+const PARAMETERS: [(&str, &str); 5] = [
+    ("--allow-stale", "allow_stale"),
+    ("--at-least", "at_least"),
+    ("--local", "local"),
+    ("--trust-list", "trust_list"),
+    ("--within", "within_ms"),
+];
+
 /// A request that has passed access control.
 pub(super) struct Exchange {
     pub(super) query: Query,
@@ -60,8 +69,16 @@ impl Failure {
     }
 
     pub(super) fn into_response(self) -> Response {
-        marked(text(self.status, &self.reason), self.stale.as_ref())
+        marked(text(self.status, &with_parameters(self.reason)), self.stale.as_ref())
     }
+}
+
+/// Rewords the agent's advice for an HTTP client. The advice names the flags of the command.
+fn with_parameters(mut reason: String) -> String {
+    for (flag, parameter) in PARAMETERS {
+        reason = reason.replace(&format!(" {flag}"), &format!(" the parameter {parameter}"));
+    }
+    reason
 }
 
 impl From<BadUrl> for Failure {
@@ -72,7 +89,7 @@ impl From<BadUrl> for Failure {
 
 impl From<StaleRead> for Failure {
     fn from(error: StaleRead) -> Self {
-        let reason = error.to_string().replace("--allow-stale", "the parameter allow_stale");
+        let reason = error.to_string();
         let (StaleRead::Refused(stale) | StaleRead::NoCopy(stale)) = error;
         Self::stale(reason, Some(stale))
     }

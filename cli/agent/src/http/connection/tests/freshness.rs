@@ -175,6 +175,7 @@ async fn a_node_that_is_cut_off_reports_no_write_as_done_unless_it_is_local() ->
     for request in ["PUT /kv/k?", "DELETE /kv/k?", "DELETE /kv?prefix=k&", "POST /import?"] {
         let (status, reason) = server.call(request, "k=v").await?;
         assert!(status == 504 && reason.contains("was made on this node"), "{request}: {reason}");
+        assert!(reason.contains("; the parameter local accepts this risk"), "{request}: {reason}");
         assert_eq!(server.call(&format!("{request}local"), "k=v").await?.0, 200, "{request}");
         assert_eq!(server.call(&format!("{request}local&all"), "k=v").await?.0, 400, "{request}");
     }
@@ -199,6 +200,7 @@ async fn a_node_that_has_never_joined_invents_no_answer_and_writes_nothing() -> 
     for request in ["PUT /kv/k", "DELETE /kv/k", "POST /import"] {
         let (status, reason) = server.call(request, "a=1\nb=2").await?;
         assert!(status == 503 && reason.contains("has not joined"), "{request}: {reason}");
+        assert!(reason.contains("use the parameter local"), "{request}: {reason}");
     }
     assert_eq!(stray.map().status().writes, 0);
     Ok(())
