@@ -12,7 +12,8 @@
 //! lacks are enough to make the writer *busy*. A replica that has been told of skipped writes gets no grace.
 //!
 //! A writer that has stopped sends no polls. Once all other members have its write, any digest shows the replica that it is
-//! behind, and the replica must be marked within a longer time.
+//! behind, and the replica must be marked within a longer time. A digest has only the total count of writes, so it shows
+//! nothing while its sender awaits its first copy, and has no more writes than the replica.
 //!
 //! Both promises hold only while the polls or the digests arrive.
 
@@ -63,6 +64,8 @@ pub(crate) struct LagOracle {
     skips: BTreeMap<Pid, Skips>,
     /// The replicas that report a lag at the moment.
     lagging: Pids,
+    /// For a replica and a member, the latest time at which the member's digest could not show the replica's lag.
+    hidden_at: BTreeMap<(Pid, Pid), Duration>,
 }
 
 struct Skips {
@@ -123,6 +126,7 @@ impl LagOracle {
         for lag in self.record_counts(cluster, pid) {
             let writer = &cluster.processes[lag.writer];
             let (overdue, counter) = if writer.state == State::Stopped {
+                self.record_hidden(cluster, pid);
                 (self.shown_by_digests(cluster, map, lag), Counter::OrphanJudged)
             } else {
                 (self.shown_by_polls(cluster, map, lag), Counter::LagJudged)
@@ -153,6 +157,17 @@ impl LagOracle {
         let count = mechanisms::used_by(&cluster.processes[replica].endpoint).skip_notices;
         if count > self.skips.get(&replica).map_or(0, |it| it.count) {
             self.skips.insert(replica, Skips { count, latest: cluster.now });
+        }
+    }
+
+    /// Records the members that await their first copy, and have no more writes than the replica.
+    fn record_hidden(&mut self, cluster: &Cluster<'_>, replica: Pid) {
+        let map = |pid: Pid| cluster.processes[pid].endpoint.map_machine();
+        let count = |pid: Pid| map(pid).replica().seen().dots();
+        for member in cluster.members().filter(|it| *it != replica) {
+            if !map(member).is_synchronized() && count(member) <= count(replica) {
+                self.hidden_at.insert((replica, member), cluster.now);
+            }
         }
     }
 
@@ -238,7 +253,8 @@ impl LagOracle {
         let stopped_at = cluster.processes[lag.writer].stopped_at?;
         let are_digests_heard =
             stopped_at <= since && self.links.are_in_touch(cluster, lag.replica, member, since);
-        self.writers[&lag.writer].count_at(member, since).filter(|_| are_digests_heard)
+        let is_shown = self.hidden_at.get(&(lag.replica, member)).is_none_or(|at| *at < since);
+        self.writers[&lag.writer].count_at(member, since).filter(|_| are_digests_heard && is_shown)
     }
 }
 

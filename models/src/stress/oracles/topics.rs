@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_contract::subject::{Pattern, Subject};
+use rumormill_core::cluster::MemberState;
 use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
 
@@ -65,6 +66,11 @@ struct Subscription {
     acquainted: Pids,
     /// The members that were unaware of the subscription when it became established.
     unaware: Pids,
+    /// The members that the node has listed as failed while the reader was away. They may have returned
+    /// by the time that it reads their gaps.
+    failed: Pids,
+    /// Whether the cluster has lacked a majority without a fault, which is an outage, too.
+    was_in_minority: bool,
     has_ended: bool,
     /// Whether the subscription has ever paused a publisher.
     has_paused: bool,
@@ -129,6 +135,13 @@ fn has_had_fault(cluster: &Cluster<'_>) -> bool {
     };
     let mut steps = cluster.scenario.steps.iter();
     !is_sound(cluster) || steps.any(|it| it.at <= cluster.now && is_fault(&it.action))
+}
+
+/// Whether the expected nodes that have never started are at least as many as the running ones.
+fn is_minority(cluster: &Cluster<'_>) -> bool {
+    let started = cluster.nodes.iter().filter(|it| !it.incarnations.is_empty()).count();
+    let expected = cluster.scenario.config.expected_size.unwrap_or(0) as usize;
+    cluster.members().count() <= expected.saturating_sub(started)
 }
 
 /// The processes that a process lists as live.
@@ -197,6 +210,8 @@ impl TopicOracle {
             is_established: false,
             acquainted: acquaintances(cluster, pid).collect(),
             unaware: Pids::new(),
+            failed: Pids::new(),
+            was_in_minority: false,
             has_ended: false,
             has_paused: false,
         });
@@ -208,6 +223,7 @@ impl TopicOracle {
         let it = &mut self.subscriptions[index];
         let Process { endpoint, was_ready, .. } = &cluster.processes[it.pid];
         it.has_paused |= endpoint.is_behind(it.id);
+        it.was_in_minority |= is_minority(cluster);
         if !was_ready && !it.is_established {
             it.acquainted.extend(acquaintances(cluster, it.pid));
         }
@@ -216,6 +232,17 @@ impl TopicOracle {
             it.unaware = unaware.filter_map(|member| cluster.pid(member.id()).ok()).collect();
             it.is_established = true;
         }
+    }
+
+    /// Records the failed members. Called each time that the application polls a subscription without reading it.
+    pub(crate) fn on_unread(&mut self, cluster: &Cluster<'_>, index: usize) {
+        let it = &mut self.subscriptions[index];
+        let endpoint = &cluster.processes[it.pid].endpoint;
+        let has_failed = |pid: &Pid| {
+            let member = endpoint.member(cluster.processes[*pid].id());
+            member.is_some_and(|it| it.state() == MemberState::Failed)
+        };
+        it.failed.extend((0..cluster.processes.len()).filter(has_failed));
     }
 
     pub(crate) fn on_unsubscribe(&mut self, index: usize) {
@@ -266,7 +293,7 @@ impl TopicOracle {
     /// Checks a gap without a topic. It needs a publisher that has published before, and that the
     /// subscriber has met late, or has forgotten. Without an outage, a publisher must wait for the
     /// subscriptions of the members that it knows. Any member may cause such a gap if it was unaware of
-    /// the subscription, or has gone after a fault.
+    /// the subscription, or has gone after a fault or in a minority.
     fn check_unknown_gap(&mut self, cluster: &Cluster<'_>, index: usize, from: Pid) -> Verdict {
         let it = &self.subscriptions[index];
         let may_have_missed = |audience: &Pids| !audience.contains(&it.pid) || !is_sound(cluster);
@@ -276,7 +303,8 @@ impl TopicOracle {
         let was_unaware = it.unaware.contains(&from);
         let has_gone =
             cluster.processes[from].state != State::Running || !cluster.lists(it.pid, from);
-        let is_lost = has_gone && has_had_fault(cluster);
+        let may_be_cut_off = has_had_fault(cluster) || it.was_in_minority;
+        let is_lost = (has_gone || it.failed.contains(&from)) && may_be_cut_off;
         let [name, publisher] = [it.pid, from].map(|pid| &cluster.processes[pid].name);
         ensure!(
             has_met_late || was_forgotten || was_unaware || is_lost,

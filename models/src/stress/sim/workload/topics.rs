@@ -103,6 +103,7 @@ fn read(cluster: &mut Cluster<'_>, oracle: &mut TopicOracle, pid: Pid) -> Verdic
             cluster.driver(pid).deliver_own_publications();
             oracle.on_poll(cluster, index);
             if reads_at > cluster.now {
+                oracle.on_unread(cluster, index);
                 cluster.wake(pid, reads_at);
                 break;
             }
