@@ -71,25 +71,31 @@ class States(Service):
         call(self.agents, run, {"put": entry}, take)
 
     def _watch(self, run: Run) -> None:
-        view = self.views[run] = View()
+        self.views[run] = View()
 
         def take(line: Any) -> bool:
-            match line and line["event"]:
-                case "put":
-                    self._take_state(run, line["key"].removeprefix(PREFIX), int(line["text"]))
-                case "delete":
-                    view.versions.pop(line["key"].removeprefix(PREFIX), None)
-                    self.seen["removed"] += 1
-                case "end_of_snapshot":
-                    view.is_fresh = line["synchronized"]
-                case "fresh":
-                    view.is_fresh = True
-                case "stale":
-                    view.is_fresh = False
-                    self.seen["stale"] += 1
+            if line:
+                self.take_change(run, line)
             return bool(line)
 
         follow(self.agents, run, {"watch": {"prefix": PREFIX, "freshness": True}}, take)
+
+    def take_change(self, run: Run, line: dict[str, Any]) -> None:
+        """Applies a line of the watch of a process to its view."""
+        view = self.views[run]
+        match line["event"]:
+            case "put":
+                self._take_state(run, line["key"].removeprefix(PREFIX), int(line["text"]))
+            case "delete":
+                view.versions.pop(line["key"].removeprefix(PREFIX), None)
+                self.seen["removed"] += 1
+            case "end_of_snapshot":
+                view.is_fresh = line["synchronized"]
+            case "fresh":
+                view.is_fresh = True
+            case "stale":
+                view.is_fresh = False
+                self.seen["stale"] += 1
 
     def _take_state(self, run: Run, member: str, version: int) -> None:
         versions = self.views[run].versions
