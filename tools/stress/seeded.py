@@ -406,6 +406,14 @@ REGRESSIONS = {
         "a_delayed_first_subscription_learns_of_its_gap",
         Bug("protocols/topics/publishing.rs", "version == 1", "false"),
     ),
+    "a-last-acknowledgement-reports-a-gap": (
+        "a_subscription_that_crosses_a_departure",
+        Bug(
+            "cluster/services/topics.rs",
+            "is_last_acknowledgement(cx.view, from, &message)",
+            "false",
+        ),
+    ),
     "a-marked-replica-ignores-a-start": (
         "a_restarted_node_finds_a_source",
         Bug(

@@ -102,6 +102,16 @@ fn a_delayed_first_subscription_learns_of_its_gap() {
     assert!(count(&scenario, "gaps of unknown size") > 0);
 }
 
+/// The member's departure arrives between the subscription and its acknowledgement.
+#[test]
+fn a_subscription_that_crosses_a_departure_reports_no_gap() {
+    let subscribe = Action::Subscribe { pattern: ">", reader: Reader::Prompt };
+    for at in 1655..1700 {
+        let steps = [(1655, 0, Action::Leave), (at, 1, subscribe.clone())];
+        assert_eq!(count(&scenario(2, steps), "gaps of unknown size"), 0, "{at}");
+    }
+}
+
 /// A cluster in three zones, in which `sender` has a steady load, and one member lags or stalls. The load
 /// has messages, values and replies of these lengths.
 fn degraded(

@@ -41,7 +41,7 @@ use rumormill_protocols::protocols::topics::{
 };
 
 use self::batching::{Batches, Candidate, OpenBatch};
-use self::doubts::{Lost, Unaware};
+use self::doubts::{Lost, Unaware, is_last_acknowledgement};
 use self::draining::Draining;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
@@ -396,6 +396,9 @@ impl TopicsService {
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
+        if is_last_acknowledgement(cx.view, from, &message) {
+            return;
+        }
         if self.is_started || cx.view.serves(from) {
             self.start(cx);
             if let Message::Table { .. } = message {

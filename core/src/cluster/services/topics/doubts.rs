@@ -16,7 +16,7 @@ use rumormill_protocols::protocols::topics::{Message, Request, Topics};
 
 use crate::cluster::MemberState;
 use crate::cluster::lifecycle::LifecycleView;
-use crate::cluster::view::MemberChange;
+use crate::cluster::view::{MemberChange, NodeView};
 
 /// A node notices an outage within this many probe intervals of the first failure that it causes.
 const NOTICING_INTERVALS: u32 = 10;
@@ -82,6 +82,17 @@ impl Unaware {
             self.members.remove(&oldest);
         }
     }
+}
+
+/// Whether this is an acknowledgement of a member that has left. The node ignores it, since it would raise a doubt
+/// about a member that publishes no more. A member that was only forgotten is asked again when it returns.
+pub(super) fn is_last_acknowledgement(
+    view: &NodeView,
+    from: SocketPeer,
+    message: &Message,
+) -> bool {
+    matches!(message, Message::Ack { .. })
+        && view.get(from).is_some_and(|it| it.state == MemberState::Left)
 }
 
 /// The members that are lost in the latest outage.
