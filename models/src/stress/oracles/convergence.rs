@@ -1,13 +1,15 @@
 //! The stress test's checks that all replicas of the map become equal after the last fault. They
 //! also bound the traffic that anti-entropy needs to repair a difference.
 
+use std::collections::BTreeSet;
+
 use rumormill_core::cluster::endpoint::adapter::Adapter;
 
 use super::history::{PLAIN, ephemeral_key, identify};
 use super::map::MapOracle;
 use crate::stress::coverage::Counter;
 use crate::stress::sim::cluster::Cluster;
-use crate::stress::sim::process::Pid;
+use crate::stress::sim::process::{Pid, Process};
 use crate::stress::violation::{Verdict, ensure};
 
 /// The budget for repairing one difference is this many bytes, times roughly
@@ -35,6 +37,17 @@ pub(crate) fn obstacle(cluster: &Cluster<'_>, map: &MapOracle) -> Option<String>
             cluster.members().find_map(|owner| wrong_ephemeral_entry(cluster, process.node, owner))
         }
     })
+}
+
+/// Whether the running members have equal replicas, and neither write nor repair. Unlike [`obstacle`], this
+/// also holds for members that are stale because another one has crashed.
+pub(crate) fn is_at_rest(cluster: &Cluster<'_>) -> bool {
+    let members = || cluster.members().map(|pid| &cluster.processes[pid]);
+    let is_idle = |it: &Process| {
+        it.map.outbox.is_empty() && it.endpoint.map_status().repairing_from.is_none()
+    };
+    let fingerprints = members().map(|it| it.endpoint.map_machine().replica().fingerprint());
+    members().all(is_idle) && BTreeSet::from_iter(fingerprints).len() <= 1
 }
 
 /// Describes the mismatch if `node` is wrong about the ephemeral entry of `owner`. An ephemeral

@@ -261,43 +261,31 @@ impl ClusterSim<'_> {
         }
         if let Some(pid) = self.cluster.running(node) {
             self.crash(pid);
-            self.wait_until_off_route(pid, limit)?;
         }
         map::enqueue(
             &mut self.cluster,
             0,
             Writes { key: 1, count: 1, bytes: Some(4), confirmation: None },
         );
-        // While the write lingers, every replica lacks it, and may repair that further difference.
-        let config = &self.cluster.scenario.config;
-        self.run_until(self.cluster.now + config.linger)?;
+        self.wait_until_spread(limit)?;
         let before = convergence::repair_bytes(&self.cluster);
-        self.run_until(self.cluster.now + config.gossip_interval)?;
         self.start_node(node, false)?;
         self.wait_for_agreement(limit)?;
         let cost = convergence::repair_bytes(&self.cluster) - before;
         convergence::check_repair_cost(&self.cluster, keys, cost)
     }
 
-    /// Waits until the writer (node 0) has noticed the crash, so that only the crashed node misses
-    /// the next write.
-    ///
-    /// This is needed if the writer lingers, or if the batch limit is tiny. Even one short write is then
-    /// relayed through other members. If the writer chose the crashed node as a relay, the members behind
-    /// that relay would miss the write too.
-    fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
-        let (id, end) = (self.cluster.processes[crashed].id(), self.cluster.now + limit);
-        let config = &self.cluster.scenario.config;
-        let is_bulk = config.limits.batch < 1024 && self.cluster.scenario.has_relays();
-        let is_routed = is_bulk || !config.linger.is_zero();
-        while is_routed
-            && self.cluster.now < end
-            && let Some(writer) = self.cluster.running(0)
-            && self.cluster.processes[writer].endpoint.member(id).is_some_and(|it| it.is_live())
-        {
+    /// Waits until only the crashed node lacks the write. Other members can miss it at first, for example if the
+    /// crashed node is their relay, and their repairs must not add to the cost.
+    fn wait_until_spread(&mut self, limit: Duration) -> Verdict {
+        let end = self.cluster.now + limit;
+        loop {
             self.run_until(self.cluster.now + self.cluster.scenario.config.gossip_interval)?;
+            if convergence::is_at_rest(&self.cluster) {
+                return Ok(());
+            }
+            ensure!(self.cluster.now < end, Convergence, "after {limit:?}, a write has not spread");
         }
-        Ok(())
     }
 
     fn wait_for_agreement(&mut self, limit: Duration) -> Verdict {
