@@ -138,6 +138,8 @@ BUGS = {
         "cluster/lifecycle/view.rs",
         "self.machine.may_be_restarting()",
         "false",
+        also=Bug("cluster/lifecycle/view.rs", "self.may_have_moved()", "false"),
+        # This seed passes if only the later safeguard is off.
         search=known(3028),
     ),
     "restarted-seeds-found-at-once": Bug(
