@@ -78,7 +78,7 @@ fn a_node_whose_disk_hangs_exits_with_an_error() -> io::Result<()> {
     // The lock file becomes a named pipe, so the node blocks when it opens that file again.
     assert!(Command::new("mkfifo").arg(data.join("pipe")).status()?.success());
     fs::rename(data.join("pipe"), data.join("lock"))?;
-    node.ok("put a 1");
+    node.ok("put a 1 --local");
     node.process.signal("TERM");
     let ended = node.process.finish();
     assert!(ended.code == Some(2) && ended.err.contains("may not be stored"), "{ended:?}");

@@ -25,7 +25,7 @@ impl Nodes {
     fn wrapped(&self, wrapper: &[&str], name: &str, settings: &str) -> Agent<'_> {
         let mut command = piped(Command::new(wrapper[0]));
         command.args(&wrapper[1..]).env("RUMORMILL_SOCKETS", &self.sockets);
-        command.args([env!("CARGO_BIN_EXE_rumormill"), "run", "--config"]);
+        command.args([env!("CARGO_BIN_EXE_rumormill"), "run", "--insecure", "--config"]);
         command.arg(self.configure(name, settings));
         let mut process = Running::of(command);
         Agent { nodes: self, at: address(&mut process), process }
