@@ -416,6 +416,14 @@ REGRESSIONS = {
             "false",
         ),
     ),
+    "an-ended-probe-is-a-silence": (
+        "a_restart_during_a_probe",
+        Bug("cluster/lifecycle.rs", "self.connectivity.on_departure(view)", "()"),
+    ),
+    "a-new-suspect-is-a-source": (
+        "that_the_other_side_suspects",
+        Bug("cluster/lifecycle/outage.rs", "is_new_suspect(it)", "false"),
+    ),
     "a-marked-replica-ignores-a-start": (
         "a_restarted_node_finds_a_source",
         Bug(

@@ -112,6 +112,24 @@ fn a_subscription_that_crosses_a_departure_reports_no_gap() {
     }
 }
 
+/// A restart ends the probe of the former process, so the prober gets no reply for two probe intervals.
+#[test]
+fn a_restart_during_a_probe_reports_no_gap() {
+    let subscribe = Action::Subscribe { pattern: ">", reader: Reader::Prompt };
+    for at in (10_000..14_000).step_by(200) {
+        let steps = [(3000, 0, subscribe.clone()), (at, 1, Action::Crash), (at + 300, 1, START)];
+        assert_eq!(count(&scenario(5, steps), "gaps of unknown size"), 0, "{at}");
+    }
+}
+
+/// Node 2 notices the partition only at its end, when the other side spreads its suspicions of this side.
+#[test]
+fn a_member_that_the_other_side_suspects_is_no_source() {
+    let steps = [(60_489, 0, partition(&[1, 2, 3], 6050)), (63_514, 7, write(0, 1, 4))];
+    let scenario = Scenario { seed: 8898, latency: FAR, ..scenario(8, steps) };
+    assert!(count(&scenario, "maps checked on turning fresh after an outage") > 0);
+}
+
 /// A cluster in three zones, in which `sender` has a steady load, and one member lags or stalls. The load
 /// has messages, values and replies of these lengths.
 fn degraded(

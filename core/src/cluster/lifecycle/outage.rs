@@ -7,7 +7,7 @@ use rumormill_contract::SocketPeer;
 
 use super::{Lifecycle, LifecycleView, NotReady, Stale};
 use crate::cluster::view::{MemberChange, NodeView};
-use crate::cluster::{MemberState, Uncertainty};
+use crate::cluster::{Member, MemberState, Uncertainty};
 
 /// How sure a node is that it is cut off.
 #[derive(Clone, Copy, PartialEq)]
@@ -52,11 +52,16 @@ impl LifecycleView<'_> {
         change.has_returned() && !self.has_joined() && !self.is_unjoined()
     }
 
-    /// The members that share the outage with this node.
+    /// The members that share the outage with this node. They include those that have become suspects only
+    /// since the partition has healed, because the other side then spreads its suspicions.
     pub(crate) fn side(self) -> BTreeSet<SocketPeer> {
-        let is_alive = |id: &_| self.view.get(*id).is_some_and(|it| it.state == MemberState::Alive);
-        let alive = self.view.neighbors().filter(is_alive);
-        if self.is_deaf() { BTreeSet::new() } else { alive.collect() }
+        if self.is_deaf() {
+            return BTreeSet::new();
+        }
+        let healed = self.connectivity.outage.healing_since(self.view);
+        let is_new_suspect = |it: &Member| healed.is_some_and(|at| at <= it.changed);
+        let is_on_side = |it: &Member| it.state == MemberState::Alive || is_new_suspect(it);
+        self.view.neighbors().filter(|id| self.view.get(*id).is_some_and(is_on_side)).collect()
     }
 
     /// Whether the node has heard no member at all. A pause lasts until the member list is refreshed.

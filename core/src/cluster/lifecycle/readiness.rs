@@ -148,6 +148,8 @@ pub(crate) struct Connectivity {
     heard: Duration,
     /// When the latest [silence](LifecycleView::has_had_silence) ended.
     silence_ended: Option<Duration>,
+    /// When a member last failed or left, which ends a probe of that member without a reply.
+    departed: Duration,
     /// When the process last resumed after a pause.
     resumed: Duration,
     /// How long that pause lasted.
@@ -175,16 +177,27 @@ impl Connectivity {
 
     /// Notes a reply, which shows that the node can both send and receive.
     pub(super) fn on_reply(&mut self, view: &NodeView) {
-        if self.is_silent(view) {
-            self.silence_ended = Some(view.now);
-        }
+        self.end_silence(view);
         self.heard = view.now;
         self.outage.is_unanswered = false;
     }
 
+    /// Notes that a member has failed or left. The node may have been probing it, and that is no silence.
+    pub(super) fn on_departure(&mut self, view: &NodeView) {
+        self.end_silence(view);
+        self.departed = view.now;
+    }
+
+    fn end_silence(&mut self, view: &NodeView) {
+        if self.is_silent(view) {
+            self.silence_ended = Some(view.now);
+        }
+    }
+
     fn is_silent(&self, view: &NodeView) -> bool {
         let is_probing = view.list().is_some() && !view.is_alone();
-        is_probing && view.now - self.heard >= view.config.probe_interval() * LOST_PROBE_INTERVALS
+        let quiet = view.now - self.heard.max(self.departed);
+        is_probing && quiet >= view.config.probe_interval() * LOST_PROBE_INTERVALS
     }
 
     pub(super) fn on_resumed(&mut self, now: Duration, pause: Duration) {
