@@ -113,11 +113,17 @@ fn a_subscription_that_crosses_a_departure_reports_no_gap() {
 }
 
 /// A restart ends the probe of the former process, so the prober gets no reply for two probe intervals.
+/// That is no outage, in which the member that has left earlier would be lost.
 #[test]
 fn a_restart_during_a_probe_reports_no_gap() {
     let subscribe = Action::Subscribe { pattern: ">", reader: Reader::Prompt };
     for at in (10_000..14_000).step_by(200) {
-        let steps = [(3000, 0, subscribe.clone()), (at, 1, Action::Crash), (at + 300, 1, START)];
+        let steps = [
+            (3000, 0, subscribe.clone()),
+            (8000, 2, Action::Leave),
+            (at, 1, Action::Crash),
+            (at + 300, 1, START),
+        ];
         assert_eq!(count(&scenario(5, steps), "gaps of unknown size"), 0, "{at}");
     }
 }

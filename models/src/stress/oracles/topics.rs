@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_contract::subject::{Pattern, Subject};
-use rumormill_core::cluster::MemberState;
 use rumormill_core::cluster::config::layers::MachineSettings;
 use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
+use rumormill_core::cluster::{Member, MemberState};
 
 pub(crate) use self::publishing::check_overflow;
 use crate::stress::Invariant;
@@ -64,7 +64,7 @@ struct Subscription {
     /// The members that the node has listed as live when the subscription began. If the node is not
     /// ready yet, the subscription begins only once it is established.
     acquainted: Pids,
-    /// The members that were unaware of the subscription when it became established.
+    /// The members that were unaware of the subscription when it became established, or silent before that.
     unaware: Pids,
     /// The members that the node has listed as failed while the reader was away. They may have returned
     /// by the time that it reads their gaps.
@@ -227,10 +227,16 @@ impl TopicOracle {
         if !was_ready && !it.is_established {
             it.acquainted.extend(acquaintances(cluster, it.pid));
         }
-        if !it.is_established && endpoint.is_established(it.id) {
-            let unaware = endpoint.unaware_of(it.id).into_iter();
-            it.unaware = unaware.filter_map(|member| cluster.pid(member.id()).ok()).collect();
-            it.is_established = true;
+        if !it.is_established {
+            it.is_established = endpoint.is_established(it.id);
+            // Within one batch of datagrams, the node may establish the subscription without a silent member,
+            // and then wait for that member again because it has returned.
+            let counts =
+                |member: &Member| it.is_established || member.state() != MemberState::Alive;
+            let unaware = endpoint.unaware_of(it.id).into_iter().filter(counts);
+            let unaware =
+                Vec::from_iter(unaware.filter_map(|member| cluster.pid(member.id()).ok()));
+            it.unaware.extend(unaware);
         }
     }
 
