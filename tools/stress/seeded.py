@@ -422,7 +422,7 @@ REGRESSIONS = {
     ),
     "a-new-suspect-is-a-source": (
         "that_the_other_side_suspects",
-        Bug("cluster/lifecycle/outage.rs", "is_new_suspect(it)", "false"),
+        Bug("cluster/lifecycle/outage.rs", "self.may_refute(it)", "false"),
     ),
     "a-marked-replica-ignores-a-start": (
         "a_restarted_node_finds_a_source",

@@ -246,7 +246,6 @@ impl Lifecycle {
                 self.connectivity.is_isolated = false;
                 self.request(view, transport, Request::Joined(id));
             }
-            Notice::Recovered(_) => self.connectivity.outage.on_recovery(view),
             Notice::Failed { peer, .. } | Notice::Left(peer) => {
                 self.connectivity.on_departure(view);
                 self.request(view, transport, Request::Departed(peer));
@@ -264,7 +263,7 @@ impl Lifecycle {
                 self.connectivity.on_unreachable(view.now, events, id.address())
             }
             Notice::SilentContact(seed) => self.with_view(view).warn_of_silence(events, seed),
-            Notice::Described(_) | Notice::Suspected { .. } => {}
+            Notice::Described(_) | Notice::Suspected { .. } | Notice::Recovered(_) => {}
         }
     }
 

@@ -97,8 +97,6 @@ pub(crate) struct Outage {
     /// The start and end of the latest outage, in system time. Cleared `RECOVERY_INTERVALS` after
     /// the end.
     period: Option<RangeInclusive<Duration>>,
-    /// The system time at which members last began to recover.
-    healed: Option<Duration>,
     /// Whether the view has ever been fresh.
     pub(super) was_fresh: bool,
     pub(super) severity: Option<Severity>,
@@ -107,16 +105,6 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
-    /// Notes that a suspected or failed member has recovered.
-    pub(super) fn on_recovery(&mut self, view: &NodeView) {
-        self.healed = self.healing_since(view).or(Some(view.system_time));
-    }
-
-    /// When a partition may have healed, if that was within the last probe interval.
-    pub(super) fn healing_since(&self, view: &NodeView) -> Option<Duration> {
-        self.healed.filter(|at| view.system_time.abs_diff(*at) < view.config.probe_interval())
-    }
-
     /// Updates the outage period from the current `freshness`. Called once per probe interval.
     pub(super) fn review(&mut self, view: &NodeView, freshness: Result<(), Stale>) {
         let now = view.system_time;

@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use core::mem;
 
 use rumormill_contract::SocketPeer;
+use rumormill_protocols::protocols::membership::Cause;
 
 use super::{Lifecycle, LifecycleView, NotReady, Stale};
 use crate::cluster::view::{MemberChange, NodeView};
@@ -52,16 +53,23 @@ impl LifecycleView<'_> {
         change.has_returned() && !self.has_joined() && !self.is_unjoined()
     }
 
-    /// The members that share the outage with this node. They include those that have become suspects only
-    /// since the partition has healed, because the other side then spreads its suspicions.
+    /// The members that share the outage with this node.
+    ///
+    /// When a partition heals, the other side spreads its suspicions of this side. So a suspect stays on
+    /// this side until it has had the time to refute another member's report.
     pub(crate) fn side(self) -> BTreeSet<SocketPeer> {
         if self.is_deaf() {
             return BTreeSet::new();
         }
-        let healed = self.connectivity.outage.healing_since(self.view);
-        let is_new_suspect = |it: &Member| healed.is_some_and(|at| at <= it.changed);
-        let is_on_side = |it: &Member| it.state == MemberState::Alive || is_new_suspect(it);
-        self.view.neighbors().filter(|id| self.view.get(*id).is_some_and(is_on_side)).collect()
+        let members = self.view.neighbors().filter_map(|id| self.view.get(id));
+        let is_on_side = |it: &&Member| it.state == MemberState::Alive || self.may_refute(it);
+        members.filter(is_on_side).map(Member::id).collect()
+    }
+
+    /// Whether a suspect was reported within half a probe interval, which is the usual timeout of a round trip.
+    fn may_refute(self, suspect: &Member) -> bool {
+        let age = self.view.system_time.saturating_sub(suspect.changed);
+        suspect.cause == Some(Cause::Report) && age < self.view.config.probe_interval() / 2
     }
 
     /// Whether the node has heard no member at all. A pause lasts until the member list is refreshed.
