@@ -206,7 +206,7 @@ fn a_lagging_replica_does_not_wait_for_answers_that_it_ignores() {
 #[test]
 fn a_replica_seeks_a_source_as_soon_as_a_due_write_is_missing() {
     let scenario = degraded(16, (15, [100, 5000, 100]), (6500, 3, uplink(100)));
-    assert_lags(&Scenario { seed: 50, latency: FAR, ..scenario });
+    assert_lags(&Scenario { seed: 29, latency: FAR, ..scenario });
 }
 
 fn assert_lags(scenario: &Scenario) {
@@ -272,8 +272,11 @@ fn a_map_catches_up_after_an_outage_that_is_noticed_only_at_its_end() {
         (360_762, partition(&[1, 2], 7999), 364_761),
     ];
     let steps = |(at, fault, written_at)| [(at, 0, fault), (written_at, 6, write(0, 3, 100))];
-    let scenario = Scenario { seed: 3098, ..scenario(7, outages.into_iter().flat_map(steps)) };
-    assert!(count(&scenario, "maps checked on turning fresh after an outage") > 0);
+    let scenario = scenario(7, outages.into_iter().flat_map(steps));
+    for seed in [132, 373, 3098] {
+        let scenario = Scenario { seed, ..scenario.clone() };
+        assert!(count(&scenario, "maps checked on turning fresh after an outage") > 0);
+    }
 }
 
 /// The survivor's replica is marked after the crash, and its pass with the restarted node keeps it busy.
