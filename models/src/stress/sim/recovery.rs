@@ -19,7 +19,6 @@ use rumormill_core::cluster::MemberState;
 use rumormill_core::cluster::config::layers::MachineSettings;
 
 use super::ClusterSim;
-use super::process::Pid;
 use super::workload::{broadcast, map, placement};
 use crate::stress::Invariant;
 use crate::stress::coverage::Counter;
