@@ -31,6 +31,8 @@ pub(super) struct RollCall {
     machine: Machine,
     host: Host<Machine>,
     is_outnumbered: bool,
+    /// When the latest call began.
+    began: Duration,
     /// Rotates through the members to recall. Each node starts at a random one.
     next_recall: usize,
 }
@@ -52,7 +54,8 @@ impl RollCall {
         let numbers = super::turnover::PRUNING_NUMBERS.start - list.numbers;
         let machine = Machine::new(Settings { numbers, ..Settings::beside(list) });
         let next_recall = usize::from(seed as u16);
-        Self { machine, host: Host::new(TICK, seed), is_outnumbered: false, next_recall }
+        let host = Host::new(TICK, seed);
+        Self { machine, host, is_outnumbered: false, began: Duration::ZERO, next_recall }
     }
 
     pub(super) fn is_calling(&self) -> bool {
@@ -117,6 +120,9 @@ impl RollCall {
         transport: &mut Transport,
         event: Event<SocketPeer, Machine>,
     ) {
+        if !self.is_calling() {
+            self.began = view.now;
+        }
         let Self { machine, host, .. } = self;
         for (to, kind) in
             host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event))
@@ -126,6 +132,13 @@ impl RollCall {
         }
         self.is_outnumbered |= machine.is_outnumbered();
         self.is_outnumbered &= !machine.has_enough_replies();
+    }
+
+    /// A failure hides the member's ephemeral entries, so a node in a minority must be stale by then. It cannot
+    /// wait for a second silent round, but the members get half a probe interval to reply.
+    fn on_failure(&mut self, view: &NodeView) {
+        let are_replies_due = view.now - self.began >= view.config.probe_interval() / 2;
+        self.is_outnumbered |= are_replies_due && !self.machine.has_enough_replies();
     }
 }
 
@@ -144,8 +157,12 @@ impl Service for RollCall {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, change: &MemberChange) {
-        if let Some(membership::Notice::Recovered(id)) = change.notice {
-            self.step(cx.view, cx.transport, Event::Request(Request::Recovered(id)));
+        match change.notice {
+            Some(membership::Notice::Recovered(id)) => {
+                self.step(cx.view, cx.transport, Event::Request(Request::Recovered(id)));
+            }
+            Some(membership::Notice::Failed { .. }) => self.on_failure(cx.view),
+            _ => {}
         }
     }
 

@@ -82,7 +82,8 @@ async fn a_returning_node_recalls_the_members_that_it_has_lost() -> Result {
     check_outage(2, 1, 30).await
 }
 
-/// A larger minority can see a delete before the mark, as 10 of 30 nodes do with seed 0.
+/// A large minority can see a delete before the mark, as 3 of 7 nodes do with seed 42. With seed 9, 4 of 12 nodes
+/// declare the first failure during the first round of their roll call.
 #[tokio::test(start_paused = true)]
 #[ignore = "slow; `.ci/full slow` runs it"]
 async fn a_watch_is_stale_throughout_outages_of_many_sizes() -> Result {

@@ -323,6 +323,7 @@ impl Endpoint {
         if let Some(change) = changed {
             change.removal().inspect(|removal| self.on_member(removal));
             self.on_member(&change);
+            self.follow_roll_call();
         }
     }
 
@@ -367,10 +368,15 @@ impl Endpoint {
     pub(super) fn continue_roll_call(&mut self) {
         let (services, cx) = &mut self.parts();
         services.roll_call.on_timeout(cx);
-        self.lifecycle.connectivity.outage.is_outnumbered = services.roll_call.is_outnumbered();
+        self.follow_roll_call();
         while let Some((member, verdict)) = self.services.roll_call.poll_verdict(&self.view) {
             self.pass_message(member, verdict);
         }
+    }
+
+    fn follow_roll_call(&mut self) {
+        self.lifecycle.connectivity.outage.is_outnumbered =
+            self.services.roll_call.is_outnumbered();
     }
 
     pub(super) fn request_lifecycle(&mut self, request: lifecycle::Request<SocketPeer>) {

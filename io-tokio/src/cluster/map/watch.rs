@@ -38,6 +38,9 @@ impl<T> Watch<T> {
     /// A node that is cut off reports the ephemeral entries of the other members as deleted. So a
     /// cache should copy its state at `Stale`, and serve reads from that copy until the next
     /// `Fresh`. Meanwhile, keep applying the changes to the cache itself.
+    ///
+    /// A node that still reaches a large minority can take the first failure for a single crash. The copy
+    /// then lacks the entries of that member.
     pub fn with_freshness(mut self) -> Self {
         self.reports_freshness = true;
         self.shared.lock().endpoint.map_watch_freshness(self.id);
