@@ -280,8 +280,8 @@ async fn deleted_keys_do_not_fill_the_file() -> Result {
     let (network, root) = (MemoryNetwork::new(8), tempdir()?);
     let a = durable(&network, root.path(), 0).join().await?;
     for number in 0..1_000_000 {
-        a.map().put(format!("session/{number}"), vec![0; 100]).await?;
-        a.map().delete(format!("session/{number}")).await?;
+        a.map().put(format!("session/{number}"), vec![0; 100]).local().await?;
+        a.map().delete(format!("session/{number}")).local().await?;
     }
     until(|| a.map().status().unstored == 0).await;
     assert!(a.map().status().tombstones < 50_000);
