@@ -262,6 +262,9 @@ pub enum Difference {
 /// # Errors
 /// If an entry is invalid, or the machine behaves differently; if a machine has no end; if there is
 /// no step.
+///
+/// # Panics
+/// If the machine panics. A damaged trace can cause that, since it can start the machine in an impossible state.
 pub fn replay<P: Peer, X: Protocol<P>>(mut entries: &[u8]) -> Result<Replayed, ReplayError> {
     let mut replay =
         Replay { nodes: Vec::new(), effects: Effects::new(), done: Replayed::default() };

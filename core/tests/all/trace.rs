@@ -4,9 +4,10 @@ use std::cell::Cell;
 
 use rumormill_contract::bytes::Bytes;
 use rumormill_contract::trace::{Difference, Record, ReplayError, Replayed, Title, replay};
-use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol};
+use rumormill_contract::{Context, Neighborhood, Never, Node, Peer, Protocol, SocketPeer};
 use rumormill_protocols::protocols::periodic_gossip::{self, Mode, PeriodicGossip};
 use rumormill_protocols::protocols::renyi_erdos::{self, RenyiErdos};
+use rumormill_protocols::stacks::standard::Standard;
 use serde::{Deserialize, Serialize};
 
 use crate::common::{flood, gossip, run_recorded};
@@ -101,6 +102,16 @@ fn a_trace_with_missing_or_additional_entries_is_refused() {
     let twice = [&trace[..], &trace[..]].concat();
     let error = replay::<u32, RenyiErdos<u32>>(&twice).expect_err("machine 0 has ended");
     assert!(matches!(error, ReplayError::NotRunning { node: 0, .. }), "{error}");
+}
+
+/// The fuzzer has found this start of a node, in which a stream is copied beyond its last segment.
+#[test]
+fn a_trace_with_an_impossible_stream_is_refused() {
+    let trace = b"\
+        \0\0\0\0\0\0\0\x02\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\
+        \0\0\0\0\0\x0a\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\0\0\0\0\x0a\0\0\0\
+        \0\0\x0f\0\0\0\0\x0f\0\x01\0\0\x01\x01\0\x3b";
+    assert!(replay::<SocketPeer, Standard<SocketPeer>>(trace).is_err());
 }
 
 #[test]

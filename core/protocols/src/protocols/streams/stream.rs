@@ -374,7 +374,8 @@ impl<P: Peer> Stream<P> {
     pub fn needed(&self) -> u64 {
         let acknowledged = self.subscribers.iter().map(|child| child.acknowledged);
         let first = self.copied.min(self.tracking.pinned.unwrap_or(u64::MAX));
-        let lacked = self.next - acknowledged.fold(first, u64::min);
+        // A damaged trace can hold a state in which `copied` is beyond `next`.
+        let lacked = self.next.saturating_sub(acknowledged.fold(first, u64::min));
         lacked.max(self.pieces.into()).max(1).min(self.parts.len() as u64)
     }
 
