@@ -59,7 +59,9 @@ impl From<Stale> for Staleness {
                 Isolated | Silence | Unlisted | AddressLost(_) | InvalidCertificate,
             )
             | Stale::Uncertain(Uncertainty::Isolated) => "isolated",
-            Stale::NotReady(_) | Stale::Uncertain(Uncertainty::JustStarted) => "joining",
+            Stale::NotReady(_)
+            | Stale::MembersUnsynchronized
+            | Stale::Uncertain(Uncertainty::JustStarted) => "joining",
             Stale::Uncertain(Uncertainty::Resumed) => "paused",
             Stale::Uncertain(_) => "no_majority",
             Stale::Unanswered => "unanswered",

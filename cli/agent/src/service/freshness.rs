@@ -94,8 +94,11 @@ impl Service {
     fn map_staleness(&self) -> Option<Stale> {
         let map = self.cluster.map();
         let cause = map.freshness().err()?;
-        let is_joining =
-            matches!(cause, Stale::NotReady(NotReady::Joining | NotReady::NoSeedAddress));
+        let is_joining = matches!(
+            cause,
+            Stale::NotReady(NotReady::Joining | NotReady::NoSeedAddress)
+                | Stale::MembersUnsynchronized
+        );
         let is_returning = is_joining && map.status().outdated;
         Some(if is_returning { Stale::MapOutdated } else { cause })
     }

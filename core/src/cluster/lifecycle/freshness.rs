@@ -62,6 +62,10 @@ pub enum Stale {
     /// The member list may be incomplete, for example on the smaller side of a partition.
     #[error(transparent)]
     Uncertain(Uncertainty),
+    /// The node is ready, but its member list may still lack members. That is so for a moment when the
+    /// first member joins a founder, and can be so when a partition heals.
+    #[error("the node is synchronizing its member list with another member")]
+    MembersUnsynchronized,
     /// At least half of the members do not answer, although they have not all failed yet.
     #[error("too few members answer the node, which may be cut off")]
     Unanswered,
@@ -148,7 +152,7 @@ impl LifecycleView<'_> {
         if self.view.is_overlay() {
             return Ok(());
         } else if !self.has_joined() {
-            return Err(Stale::NotReady(NotReady::Joining));
+            return Err(Stale::MembersUnsynchronized);
         } else if self.has_clear_majority() && !self.has_resumed() {
             return Ok(());
         }

@@ -100,6 +100,9 @@ impl CatchUpOracle {
 
 /// Whether the node has noticed an outage. The other causes concern only its replica.
 fn is_outage(cause: Stale) -> bool {
-    use Stale::{MapOutdated, NotReady, Recovering, Unanswered, Uncertain};
-    matches!(cause, NotReady(_) | Uncertain(_) | Unanswered | Recovering | MapOutdated)
+    use Stale::{MapOutdated, MembersUnsynchronized, NotReady, Recovering, Unanswered, Uncertain};
+    matches!(
+        cause,
+        NotReady(_) | Uncertain(_) | MembersUnsynchronized | Unanswered | Recovering | MapOutdated
+    )
 }
