@@ -513,7 +513,7 @@ REGRESSIONS = {
         ),
     ),
     "a-return-reveals-no-outage": (
-        "noticed_only_at_its_end",
+        "returns_during_a_repair",
         Bug(
             "cluster/services/map.rs",
             "cx.lifecycle.reveals_outage(change)",

@@ -4,6 +4,8 @@
 //! Some bugs show only with certain random choices of the nodes. If a change of the node makes a test miss
 //! its bug, give the scenario a `seed` that catches the bug again.
 
+mod returns;
+
 use std::time::Duration;
 
 use rumormill_core::cluster::Scheduler;
