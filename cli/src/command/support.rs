@@ -11,6 +11,7 @@ pub(super) mod logs;
 pub(super) mod machines;
 pub(super) mod numbers;
 pub(super) mod output;
+pub(super) mod panics;
 pub(super) mod parse;
 #[cfg(feature = "agent")]
 pub(super) mod search_text;

@@ -7,6 +7,7 @@ use rumormill::SocketPeer;
 use rumormill::protocol::Draw;
 use rumormill_contract::trace::{Record, Title};
 use rumormill_protocols::stacks::standard::Standard;
+use rumormill_tokio::cluster::MACHINE;
 
 use crate::process::{Finished, finish, folder};
 use crate::run::node;
@@ -89,6 +90,25 @@ fn a_trace_replays_and_a_damaged_one_does_not() {
     assert!(!unknown.err.contains('\x1b'), "{unknown:?}");
     assert!(replay(&folder.join("none")).error().contains("cannot read"));
     assert!(replay(&folder).error().contains("cannot read"));
+}
+
+#[test]
+fn an_impossible_first_state_is_reported_as_damage() {
+    // A node without a stream of its own, and a step that reads this stream.
+    const ENTRIES: [u8; 71] = [
+        0, 1, 1, 1, 59, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 1, 0, 0, 0,
+        0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 2, 1, 0, 0, 0, 0, 0, 0,
+        0, 0, 0, 1, 0, 2, 1, 0, 0, 0, 0,
+    ];
+    let mut trace = Vec::new();
+    Title { machine: MACHINE.into(), about: String::new() }.write(&mut trace);
+    trace.extend(ENTRIES);
+    let file = folder("impossible-trace").join("impossible.trace");
+    fs::write(&file, trace).expect("a file of the test");
+    let finished = replay(&file);
+    assert_eq!(finished.code, Some(1), "{finished:?}");
+    assert!(finished.out.contains("the trace is damaged"), "{finished:?}");
+    assert!(!finished.err.contains("panicked"), "{finished:?}");
 }
 
 #[test]

@@ -14,8 +14,8 @@ use crate::command::Outcome;
 use crate::command::support::machines::replay_any;
 use crate::command::support::output::progress::Progress;
 use crate::command::support::output::{Output, log_info, printable, shorten};
-use crate::command::support::sections;
 use crate::command::support::signals::exit_on_signal;
+use crate::command::support::{panics, sections};
 
 /// Replay recorded traces, and check that every step has the same effects
 #[derive(Args)]
@@ -73,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Outcome> {
 }
 
 /// Describes the result of replaying the trace's main state machine.
-fn summary(file: &Path, title: &Title, replayed: &Result<Replayed, ReplayError>) -> String {
+fn summary(file: &Path, title: &Title, replayed: &Result<Replayed>) -> String {
     let file = file.display();
     let machine = printable(&title.machine);
     let layers = if title.machine == MACHINE { " (membership, broadcast, search)" } else { "" };
@@ -100,13 +100,21 @@ fn read(file: &Path) -> io::Result<Vec<u8>> {
     Ok(trace)
 }
 
+/// Replays the trace's main state machine. Returns `None` if this program does not know it.
+fn replay_entries(title: &Title, entries: &[u8]) -> Option<Result<Replayed>> {
+    match panics::catch(|| replay_any(title, entries)) {
+        Ok(replayed) => Some(replayed?.map_err(Into::into)),
+        Err(panic) => Some(Err(panic.into())),
+    }
+}
+
 fn replay_file(file: &Path) -> Result<Report> {
     let mut progress = Progress::begin();
     progress.show(|_| format!("replaying {}", file.display()));
     let trace = read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let opened = Title::read(&trace);
     let (title, entries) = opened.with_context(|| format!("cannot replay {}", file.display()))?;
-    let replayed = replay_any(&title, entries).ok_or_else(|| {
+    let replayed = replay_entries(&title, entries).ok_or_else(|| {
         let file = file.display();
         let machine = printable(&title.machine);
         anyhow!("{file} is a trace of `{machine}`, which this program does not know; use the one that wrote it")
@@ -117,7 +125,8 @@ fn replay_file(file: &Path) -> Result<Report> {
     let is_cut = replayed.is_ok() && sections.iter().any(sections::Report::is_cut);
     let summary = summary(file, &title, &replayed) + if is_cut { sections::CUT } else { "" };
     let has_differing_section = sections.iter().any(|it| it.difference().is_some());
-    if has_differing_section || matches!(replayed, Err(ReplayError::Differs { .. })) {
+    let error = replayed.as_ref().err().and_then(|it| it.downcast_ref());
+    if has_differing_section || matches!(error, Some(ReplayError::Differs { .. })) {
         log_info(CHANGES);
     }
     let Replayed { nodes, steps, draws, effects } = replayed.unwrap_or_default();

@@ -20,6 +20,7 @@ use serde::Serialize;
 
 use super::numbers::counted;
 use super::output::{printable, shorten};
+use super::panics;
 
 type Replay = fn(&Section, &str) -> Result<Replayed, SectionError>;
 
@@ -74,8 +75,13 @@ pub(crate) fn replay(trace: &[u8]) -> Vec<Report> {
     let missing = BUILT_IN.iter().filter(|(name, _)| sections.iter().all(|it| it.machine != *name));
     let missing =
         missing.map(|(name, _)| Report { machine: (*name).into(), verdict: Verdict::Missing });
-    let report = |it: &Section| Report { machine: it.machine.clone(), verdict: judge(it) };
     sections.iter().map(report).chain(missing).collect()
+}
+
+fn report(section: &Section) -> Report {
+    let verdict = panics::catch(|| judge(section))
+        .unwrap_or_else(|panic| Verdict::Differs { difference: panic.to_string() });
+    Report { machine: section.machine.clone(), verdict }
 }
 
 fn judge(section: &Section) -> Verdict {
