@@ -4,7 +4,7 @@ use rumormill::cluster::{Cluster, Event, Live};
 #[tokio::main]
 pub(crate) async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let seed = std::env::var("SEED").unwrap_or("localhost:7101".into());
-    let node = Cluster::builder().name("web-1").tag("role", "web").key_file("group.key");
+    let node = Cluster::builder().name("web-2").tag("role", "web").key_file("group.key");
     let cluster = node.seed(seed).join().await?;
     let (mut events, mut stop) = (cluster.events(), tokio::spawn(stop_signal()));
     println!("{}", cluster.send("invalidate cache v42").confirmed_by(Live).await?.reach());

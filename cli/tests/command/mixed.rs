@@ -127,7 +127,7 @@ fn the_application_of_the_manual_joins_the_command() -> Result {
         application.wait_for_stdout("(seed): b\"hello\"");
         application.signal(signal);
         assert_eq!(application.finish().code, Some(0), "{signal}");
-        assert!(seed.node.wait_for_stderr("left: ").contains("(web-1)"));
+        assert!(seed.node.wait_for_stderr("left: ").contains("(web-2)"));
     }
     Ok(())
 }
