@@ -19,18 +19,18 @@ use rumormill_protocols::stacks::standard::Standard;
 
 type Record<'a> = trace::Record<'a, SocketPeer, Standard<SocketPeer>>;
 
-/// The first entry of a real node's trace.
+/// The first two entries of a real node's trace: its first state, and the step that starts it.
 static REAL_BEGIN: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let id = SocketPeer::new(([192, 0, 2, 1], 7101).into(), Epoch(1));
     let builder = Endpoint::builder().record("");
     let mut node = builder.start(id, &[1; 32], Duration::ZERO).expect("valid settings");
     let trace = node.take_trace().expect("the node records");
     let (_, entries) = Title::read(&trace).expect("a trace");
-    let (_, rest) = postcard::take_from_bytes::<Record<'_>>(entries).expect("an entry");
+    let (_, rest) = postcard::take_from_bytes::<[Record<'_>; 2]>(entries).expect("two entries");
     entries[..entries.len() - rest.len()].into()
 });
 
-/// A real first state, followed by the entries that are no first state.
+/// A real start, followed by the entries that are no first state.
 fn with_real_begin(mut entries: &[u8]) -> Vec<u8> {
     let mut real = REAL_BEGIN.clone();
     while let Ok((record, rest)) = postcard::take_from_bytes::<Record<'_>>(entries) {
