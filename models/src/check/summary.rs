@@ -15,6 +15,8 @@ use rumormill_engine::world::nodes::orders::Order;
 
 const POSTPONED: &str =
     "which other events can keep postponing; use `stress` to test it with real durations";
+const CUT_SHORT: &str = "a higher bound has too many states for the default search; \
+    set `in_flight` to try one";
 const FORGETS_AT_RESTART: &str = "without `durable`, a restarted node is a new peer, \
     and `every_step` does not compare it with the crashed one";
 
@@ -301,6 +303,9 @@ impl Summary {
                 f,
                 "\n  note: the bound `in_flight` has dropped messages; {names} may fail with more"
             )?;
+        }
+        if bounded.is_cut_short {
+            write!(f, "\n  note: {CUT_SHORT}")?;
         }
         bounded.never_held.iter().try_for_each(|name| {
             write!(f, "\n  note: `{name}` never holds within the bound `in_flight`")

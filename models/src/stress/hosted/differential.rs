@@ -91,6 +91,7 @@ fn compare_real_states(case: &Case) -> usize {
 }
 
 /// A run has ended in this state, so no engine may claim without reservation that all runs leave it.
+/// The bound of `explore` must hold the messages of one step, unless its summary says that this costs too much.
 fn compare_liveness(case: &Case, end: Observation) {
     let burst = end.iter().map(|it| it.largest_burst).max().unwrap_or(0);
     let check =
@@ -103,7 +104,8 @@ fn compare_liveness(case: &Case, end: Observation) {
             let text = summary.to_string();
             let names =
                 |bound| text.contains(&format!("leaves (up to {bound} messages in flight)"));
-            assert!((burst..=64).any(names), "a step sends {burst} messages; {text}; {case:?}");
+            let least = if text.contains("a higher bound has too many states") { 2 } else { burst };
+            assert!((least..=64).any(names), "a step sends {burst} messages; {text}; {case:?}");
         }
     }
     let model = check.in_flight(1).stateright_model().expect("the settings are valid");

@@ -318,3 +318,16 @@ fn the_default_bound_holds_what_one_step_sends() -> Result<(), CheckError> {
     assert!(!has_parts(text, &["3 messages"]).contains("may fail with more"));
     Ok(())
 }
+
+#[test]
+fn the_summary_says_if_a_limit_has_kept_the_default_bound_low() -> Result<(), CheckError> {
+    let note = "a higher bound has too many states";
+    let check =
+        counts_at_most(30, &[Order::Send(3)]).loss(false).eventually_always("live", |_| true);
+    assert!(!check.explore()?.to_string().contains(note));
+
+    let states = check.clone().in_flight(2).explore()?.states().expect("an exploration") as usize;
+    let tight = check.limits(Limits { states, ..Limits::default() });
+    has_parts(tight.explore()?.to_string(), &["live (up to 2 messages in flight)", note]);
+    Ok(())
+}
