@@ -504,6 +504,22 @@ REGRESSIONS = {
             "()",
         ),
     ),
+    "a-full-replica-leaves-at-once": (
+        "a_full_replica_hands_on",
+        Bug(
+            "protocols/currency/survey.rs",
+            "members.into_iter().map(|id| (id, None)).collect()",
+            "members.into_iter().filter(|_| !self.replica.is_full).map(|id| (id, None)).collect()",
+        ),
+    ),
+    "a-new-replica-leaves-at-once": (
+        "a_new_replica_hands_on",
+        Bug(
+            "protocols/currency/survey.rs",
+            "members.into_iter().map(|id| (id, None)).collect()",
+            "members.into_iter().filter(|_| self.is_synchronized).map(|id| (id, None)).collect()",
+        ),
+    ),
     "only-polls-show-a-lag": (
         "lags_behind_a_crashed_writer",
         Bug(

@@ -250,6 +250,37 @@ fn a_member_hands_on_the_last_write_of_a_crashed_writer() {
     assert!(count(&scenario(3, steps), "departures whose writes were looked for elsewhere") > 0);
 }
 
+/// The writer crashes when it has reached only one member, which lacks the capacity for one of the writes.
+#[test]
+fn a_full_replica_hands_on_the_writes_that_it_has() {
+    let steps = [
+        (10_000, 1, network(Fault::Block { other: 0 }, 1000)),
+        (10_010, 1, write(0, 1, 10)),
+        (10_030, 1, write(1, 1, 1000)),
+        (10_060, 1, Action::Crash),
+        (10_070, 2, Action::Leave),
+    ];
+    let scenario = Scenario { has_small_node: true, ..scenario(3, steps) };
+    assert!(count(&scenario, "replicas that were full") > 0);
+    assert!(count(&scenario, "departures whose writes were looked for elsewhere") > 0);
+}
+
+/// The only member that acknowledges a plain write is still making its first copy, and then leaves.
+#[test]
+fn a_new_replica_hands_on_the_write_that_it_has_acknowledged() {
+    let steps = [
+        (5000, 0, write(100, 300, 10_000)),
+        (9000, 2, network(Fault::Downlink { kilobytes: 300 }, 60_000)),
+        (10_000, 2, START),
+        (14_000, 1, network(Fault::Block { other: 0 }, 3000)),
+        (14_010, 1, Action::WriteAndExit { key: 1 }),
+        (15_010, 2, Action::Leave),
+    ];
+    let scenario = Scenario { late: vec![2], ..scenario(3, steps) };
+    assert!(count(&scenario, "exits right after a plain write") > 0);
+    assert!(count(&scenario, "departures whose writes were looked for elsewhere") > 0);
+}
+
 /// No poll of the writer reaches the replica, whose link is slow.
 #[test]
 fn a_replica_that_lags_behind_a_crashed_writer_is_marked() {

@@ -151,6 +151,18 @@ pub(super) fn suites() -> Vec<Suite> {
             [("surveys_only_busy_writers", KEPT), ("surveys_only_the_latest_writer", KEPT)]
         ),
         suite!(
+            "currency-witness-2",
+            "a node leaves before its first copy, with the only copy of a write; one message is lost",
+            witness,
+            [("leaves_before_its_first_copy", KEPT)]
+        ),
+        suite!(
+            "currency-both-new-2",
+            "a node leaves beside an equal replica, and neither has made its first copy; one message is lost",
+            both_new,
+            [("awaits_what_it_never_had", STOPS)]
+        ),
+        suite!(
             "currency-failing-2",
             "a node leaves beside a lagging replica, and may declare it failed; one message is lost",
             failing,
@@ -194,6 +206,12 @@ fn habits<X: Subject>(world: &mut World<X>, node: usize) -> &mut Habits {
 fn slow_down<X: Subject>(world: &mut World<X>, node: usize) {
     habits(world, node).asks = true;
     habits(world, node).pass_ticks = SETTINGS.grace as u8 + 2;
+}
+
+/// Lets a node begin without its first copy.
+fn unsynchronize<X: Subject>(world: &mut World<X>, node: u8) {
+    let synchronized = (ModelPeer(node), Step::Tell(Request::Synchronized));
+    world.setting.first_requests.retain(|it| *it != synchronized);
 }
 
 fn first<X: Subject>(world: &mut World<X>, node: u8, step: Step) {
@@ -288,7 +306,7 @@ fn returning<X: Subject>() -> World<X> {
 
 fn start<X: Subject>() -> World<X> {
     let mut world = beside_a_lagging_replica(1);
-    world.setting.first_requests.retain(|(node, _)| *node != ModelPeer(0));
+    unsynchronize(&mut world, 0);
     world
 }
 
@@ -340,6 +358,28 @@ fn second_cluster<X: Subject>() -> World<X> {
     first(&mut world, 0, Step::Tell(Request::Arrived(FORMER as u128)));
     first(&mut world, 1, Step::Write);
     any_time(&mut world, 0, Step::Leave);
+    world
+}
+
+/// Node 0 has acknowledged the last write of the former writer, which has then exited.
+fn witness<X: Subject>() -> World<X> {
+    let mut world = world(&[OLD, NONE], 1, &[KEPT, STOPS]);
+    unsynchronize(&mut world, 0);
+    habits(&mut world, 1).asks = true;
+    first(&mut world, 0, Step::Tell(Request::Arrived(FORMER as u128)));
+    first(&mut world, 0, Step::Leave);
+    world
+}
+
+/// Both nodes are cut off from their cluster, so neither can make its first copy.
+fn both_new<X: Subject>() -> World<X> {
+    let mut world = world(&[OLD, OLD], 1, &[KEPT, STOPS]);
+    unsynchronize(&mut world, 0);
+    unsynchronize(&mut world, 1);
+    first(&mut world, 0, cut_off(&[1]));
+    first(&mut world, 1, cut_off(&[0]));
+    first(&mut world, 0, Step::Tell(Request::Arrived(FORMER as u128)));
+    first(&mut world, 0, Step::Leave);
     world
 }
 

@@ -1,7 +1,7 @@
 //! Keeps a leaving node from taking the last complete replica of the map with it.
 //!
 //! ```text
-//! when a node with a synchronized replica begins to leave
+//! when a node begins to leave
 //!   needed ← its count of the writes of each busy writer, of the latest writers, and of the first one
 //!   survey the members, again and again: ask for their status and for these counts
 //! the node may leave once
@@ -10,6 +10,9 @@
 //! if the node leaves without such a complete member
 //!   report the members that are catching up, and those that have failed while catching up
 //! ```
+//!
+//! Every replica surveys, since a lagging, full or new one can have the only copy of a write. A node that has
+//! not made its first copy needs only the counts, and accepts a member that is not complete.
 //!
 //! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
 //! rely on the other. The counts are needed because a replica may not have learned of its lag yet.
@@ -126,10 +129,6 @@ impl<P: Peer> Currency<P> {
         is_busy: bool,
         follows_busy_writer: bool,
     ) {
-        // A lagging replica stays, too, since replicas can lag behind different writers.
-        if !self.is_synchronized || self.replica.is_full {
-            return;
-        }
         let writers = self.surveyed_writers().into_iter().chain(is_busy.then_some(self.writer));
         let needed = writers.map(|it| (it, self.replica.count(Counter::Writer(it))));
         let needed = needed.collect();
@@ -186,6 +185,9 @@ impl<P: Peer> Currency<P> {
             let has_needed = survey.needed.keys().all(|it| survey.covered.contains(&(from, *it)));
             let replica = match replica {
                 ReplicaState::Complete if !has_needed => ReplicaState::CatchingUp,
+                ReplicaState::CatchingUp if has_needed && !self.is_synchronized => {
+                    ReplicaState::Complete
+                }
                 reported => reported,
             };
             survey.replicas.insert(from, Some(replica));

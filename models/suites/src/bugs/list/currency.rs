@@ -137,8 +137,23 @@ pub(super) const BUGS: &[Bug] = &[
         name: "leaves_while_lagging",
         thought: "an incomplete replica has nothing that the others lack",
         file: SURVEY,
-        right: "!self.is_synchronized || self.replica.is_full",
-        wrong: "!self.status(context.neighborhood()).is_complete()",
+        right: "self.send_survey(context);",
+        wrong: "if self.status(context.neighborhood()).is_complete() { self.send_survey(context) } \
+                else { self.survey = None }",
+    },
+    Bug {
+        name: "leaves_before_its_first_copy",
+        thought: "a new replica has only what it has copied from the others",
+        file: SURVEY,
+        right: "self.send_survey(context);",
+        wrong: "if self.is_synchronized { self.send_survey(context) } else { self.survey = None }",
+    },
+    Bug {
+        name: "awaits_what_it_never_had",
+        thought: "only a complete replica can take over from a new one",
+        file: SURVEY,
+        right: "has_needed && !self.is_synchronized",
+        wrong: "false",
     },
     Bug {
         name: "ignores_a_silent_member",

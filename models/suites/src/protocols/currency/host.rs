@@ -384,7 +384,7 @@ impl<X: Subject> Host<X> {
             let replica = Replica {
                 source,
                 is_full: false,
-                sees_the_cluster: true,
+                sees_the_cluster: !self.is_cut_off(),
                 may_be_found: false,
                 zone: None,
             };

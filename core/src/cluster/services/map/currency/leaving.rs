@@ -39,7 +39,7 @@ impl Leaving {
         is_polling: bool,
     ) {
         let view = cx.view;
-        if map.replica().is_blank() || view.list().is_none() {
+        if view.config.client || map.replica().is_blank() || view.list().is_none() {
             return;
         }
         let members = view.neighbors().collect();
