@@ -182,6 +182,9 @@ impl Scenario {
         }
         if uses_map && !draw.scenario.lingers() && draw.one_in(3) {
             draw.short_jobs();
+            if draw.scenario.disk.is_none() {
+                draw.cut_off_job();
+            }
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario

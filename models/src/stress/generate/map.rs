@@ -5,13 +5,16 @@ use std::time::Duration;
 use rumormill_core::cluster::map::MAX_VALUE;
 
 use super::{BYTES, Generator, MESSAGES};
-use crate::stress::scenario::{Action, Replacement, Writes};
+use crate::stress::scenario::{Action, Fault, Replacement, Writes};
 
 /// The number of keys that all nodes write to, so that their writes conflict.
 const HOT_KEYS: usize = 3;
 
 /// The first key that only one node writes, before it exits.
 const JOB_KEYS: u32 = 1_000_000;
+
+/// The key of the job that is cut off.
+const CUT_OFF_KEY: u32 = JOB_KEYS - 1;
 
 /// The kinds of activity to choose from. Each adds a few steps at the given time.
 const KINDS: &[fn(&mut Generator, Duration)] = &[
@@ -56,6 +59,17 @@ impl Generator {
             let restart = at + self.time(1000..=25_000);
             self.start(restart, node);
         }
+    }
+
+    /// A node is cut off just before its last write. Without a disk, the write fails unless the partition heals in time.
+    pub(super) fn cut_off_job(&mut self) {
+        let (at, node) = (self.time_near_a_step(), self.node());
+        let cut = Fault::Partition { others: Vec::new(), is_one_way: self.one_in(4) };
+        let length = self.time(8000..=40_000);
+        self.push(at, node, Action::Network(cut, length));
+        let written_at = at + self.time(1..=2000);
+        self.push(written_at, node, Action::WriteAndExit { key: CUT_OFF_KEY });
+        self.start(at + 2 * length, node);
     }
 
     fn hot_write(&mut self) -> Writes {
