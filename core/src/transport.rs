@@ -28,7 +28,7 @@
 //! | queries with up to 1 KiB of payload, and their other short messages | a long queue without frames of queries, with up to half of the link | The protocol's messages keep their order. |
 //! | gauges, negotiation, reachability | all frames that are not urgent | Each protocol's messages keep their order. |
 //! | handover: all but `Give` and `Poll` | all frames that are not urgent | The `handover-*` suites reorder all messages. |
-//! | `WritesAck` | all frames that are not urgent | It concerns only writes that travel in the opposite direction. |
+//! | `WritesAck`, `LeavingAck` | all frames that are not urgent | They concern only writes that travel in the opposite direction. |
 //! | `MapSkipped` | all frames that are not urgent | It only makes a replica mark itself sooner. |
 //! | publications, `Lost`, long queries and answers, `Give`, `Poll`, the map, `WritesAsk`, collecting | nothing | |
 //!

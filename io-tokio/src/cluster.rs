@@ -429,7 +429,7 @@ impl Cluster {
     /// |---|---|
     /// | shards are moving | after 30 s without progress, or after 30 probe intervals if that is longer |
     /// | a [lagging](Config::lag_allowance) subscriber reads its publications | when the subscriber stops answering, or has acknowledged nothing for two minutes |
-    /// | another replica of the map lacks writes, and only this replica has every write | when those members fail, when no member has fetched from it for two minutes, or after an hour |
+    /// | another replica of the map lacks writes, and no complete replica has all that this one has | when those members fail, when no member has fetched from it for two minutes, or after an hour |
     ///
     /// Give the process a grace period that covers these waits. Kubernetes' default of 30 s is too
     /// short if the new owner of a shard is unreachable. If the process is killed first, a lagging

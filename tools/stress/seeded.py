@@ -520,6 +520,18 @@ REGRESSIONS = {
             "members.into_iter().filter(|_| self.is_synchronized).map(|id| (id, None)).collect()",
         ),
     ),
+    "a-leaving-witness-counts": (
+        "does_not_rely_on_a_leaving_member",
+        Bug("cluster/services/map/writing/securing.rs", "self.is_last_to_stay(view)", "true"),
+    ),
+    "no-leaving-witness-counts": (
+        "writes_while_the_other_one_leaves",
+        Bug("cluster/services/map/writing/securing.rs", "self.is_last_to_stay(view)", "false"),
+    ),
+    "a-leaving-witness-replaces-the-disk": (
+        "prefers_its_disk",
+        Bug("cluster/services/map/receiving.rs", "self.storage.is_some()", "false"),
+    ),
     "only-polls-show-a-lag": (
         "lags_behind_a_crashed_writer",
         Bug(

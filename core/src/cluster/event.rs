@@ -427,11 +427,11 @@ pub enum Warning {
          lagging minority"
     )]
     SlowReplica(Member),
-    /// The node has left with the last replica of the map that had every write, while this member
-    /// still lacked some.
+    /// The node has left while this member still lacked writes to the map. No complete replica had all
+    /// that the node had.
     #[error(
-        "the node has left with the last replica of the map that had every write, before {0} had \
-         fetched them; writes that are on no disk may be lost"
+        "the node has left before {0} had fetched the map, and no complete replica had all that \
+         the node had; writes that are on no disk may be lost"
     )]
     IncompleteReplica(Member),
     /// This member has messages of an earlier run with this node's address and epoch. The node

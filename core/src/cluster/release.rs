@@ -133,6 +133,11 @@ impl Member {
         patch.and_then(|it| it.parse::<u32>().ok()).is_some_and(|patch| patch < 7)
     }
 
+    /// Whether the member is known to understand the acknowledgement of a leaving node.
+    pub(super) fn reads_leaving_acks(&self) -> bool {
+        self.release().is_some_and(|it| it != "0.1" && !it.starts_with("0.1."))
+    }
+
     /// The member's [zone](Config::zone), if it has one.
     #[must_use]
     pub fn zone(&self) -> Option<&str> {
@@ -204,6 +209,17 @@ mod tests {
             assert!(!announcing(&format!("{release}/ffff")).is_outdated(), "{release}");
         }
         assert!(!member(Profile::default()).is_outdated());
+    }
+
+    #[test]
+    fn only_releases_after_0_1_read_leaving_acks() {
+        for release in ["0.1", "0.1.7", "0.1.10"] {
+            assert!(!announcing(&format!("{release}/ffff")).reads_leaving_acks(), "{release}");
+        }
+        for release in ["0.10.1", "1.1.0", VERSION, SHORT_VERSION] {
+            assert!(announcing(&format!("{release}/ffff")).reads_leaving_acks(), "{release}");
+        }
+        assert!(!member(Profile::default()).reads_leaving_acks());
     }
 
     /// Stored settings may leave exactly this much space.

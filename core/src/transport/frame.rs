@@ -142,10 +142,22 @@ pub(crate) enum Extension {
 /// An acknowledgement request or an acknowledgement that can travel through another member.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum Receipt {
-    Query { origin: SocketPeer, processed: bool, key: u64, number: u64 },
-    Answer { processed: bool, key: u64, first: u64, next: u64 },
+    Query {
+        origin: SocketPeer,
+        processed: bool,
+        key: u64,
+        number: u64,
+    },
+    Answer {
+        processed: bool,
+        key: u64,
+        first: u64,
+        next: u64,
+    },
     WritesAsk(WritesAsk),
     WritesAck(WritesAck),
+    /// Takes the place of `WritesAck` while the sender is leaving. Releases before 0.2 cannot read it.
+    LeavingAck(WritesAck),
 }
 
 /// Asks the receiver to acknowledge `writer`'s writes to the replicated map. `have` is the number

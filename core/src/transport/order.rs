@@ -20,7 +20,8 @@ pub(super) fn of(frame: &Frame, payload: usize) -> Order {
         | Frame::Negotiation(_)
         | Frame::Reachability(_)
         | Frame::Extension(
-            Extension::Receipt(Receipt::WritesAck(_)) | Extension::MapSkipped { .. },
+            Extension::Receipt(Receipt::WritesAck(_) | Receipt::LeavingAck(_))
+            | Extension::MapSkipped { .. },
         ) => Order::URGENT,
         _ => Order::default(),
     }

@@ -12,7 +12,8 @@ use rumormill_core::cluster::Scheduler;
 
 use super::Scenario;
 use super::scenario::{
-    Action, Burst, Fault, Listing, Load, Reader, Sharding, Step, Style, TOPICS, Writes,
+    Action, Burst, Confirmation, Fault, Listing, Load, Quorum, Reader, Sharding, Step, Style,
+    TOPICS, Writes,
 };
 
 const START: Action = Action::Start { moves: false };
@@ -279,6 +280,45 @@ fn a_new_replica_hands_on_the_write_that_it_has_acknowledged() {
     let scenario = Scenario { late: vec![2], ..scenario(3, steps) };
     assert!(count(&scenario, "exits right after a plain write") > 0);
     assert!(count(&scenario, "departures whose writes were looked for elsewhere") > 0);
+}
+
+/// A paused member keeps node 2 from finishing its departure. Meanwhile, the writer reaches only node 2.
+#[test]
+fn a_plain_write_does_not_rely_on_a_leaving_member() {
+    let steps = [
+        (13_000, 1, network(Fault::Block { other: 0 }, 4000)),
+        (13_000, 1, network(Fault::Block { other: 3 }, 4000)),
+        (13_990, 3, Action::Pause(Duration::from_millis(1000))),
+        (13_995, 2, Action::Send(Burst { count: 1, bytes: 10, confirmation: None })),
+        (14_000, 2, Action::Leave),
+        (14_900, 1, Action::WriteAndExit { key: 1 }),
+    ];
+    assert!(count(&scenario(4, steps), "exits right after a plain write") > 0);
+}
+
+/// The only other member leaves, but waits for the writer, which reads no messages.
+fn write_beside_the_last_leaving_member() -> Scenario {
+    let confirmation = Some(Confirmation { by: Quorum::AtLeast(2), processed: true });
+    let steps = [
+        (13_000, 1, Action::StopReading(Duration::from_secs(3))),
+        (13_500, 0, Action::Send(Burst { count: 1, bytes: 10, confirmation })),
+        (14_000, 0, Action::Leave),
+        (14_500, 1, Action::WriteAndExit { key: 1 }),
+        (14_600, 1, Action::Crash),
+    ];
+    scenario(2, steps)
+}
+
+#[test]
+fn the_last_member_writes_while_the_other_one_leaves() {
+    assert!(count(&write_beside_the_last_leaving_member(), "exits right after a plain write") > 0);
+}
+
+#[test]
+fn the_last_member_prefers_its_disk_to_a_leaving_member() {
+    let disk = Some(Duration::from_millis(20));
+    let scenario = Scenario { disk, ..write_beside_the_last_leaving_member() };
+    assert!(count(&scenario, "exits right after a plain write") > 0);
 }
 
 /// No poll of the writer reaches the replica, whose link is slow.

@@ -59,8 +59,8 @@ pub(super) fn receive(
         Receipt::Answer { processed, key, first, next } => {
             return Some((from, broadcast.on_relayed(cx, from, processed, key, first..next)?));
         }
-        Receipt::WritesAsk(ask) => Receipt::WritesAck(map.answer(cx, helper, ask)),
-        Receipt::WritesAck(_) => {
+        Receipt::WritesAsk(ask) => map.answer_relayed(cx, from, helper, ask)?,
+        Receipt::WritesAck(_) | Receipt::LeavingAck(_) => {
             map.on_receipt(cx, from, receipt);
             return None;
         }

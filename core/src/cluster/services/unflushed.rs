@@ -23,8 +23,8 @@ pub struct Unflushed {
     /// The members that were asked to confirm this node's map writes and did not. `None` if no
     /// write is unconfirmed. The list is empty if the node had no member to ask.
     pub writes: Option<Vec<Member>>,
-    /// The members that still lacked writes to the map, if this node had the last replica with every
-    /// write.
+    /// The members that still lacked writes to the map, if no complete replica had all that this node
+    /// had.
     pub replicas: Vec<Member>,
     /// The subscribers that had not confirmed all publications. Failed ones count only if this node may
     /// have been cut off.
@@ -90,7 +90,7 @@ impl fmt::Display for LeaveError {
         }
         if !replicas.is_empty() {
             losses.push(format!(
-                "keys may be lost: this node had the last replica with every write, and {} still lacked some",
+                "keys may be lost: no complete replica had all writes that this node had, and {} still lacked some",
                 listed(replicas)
             ));
         }

@@ -11,8 +11,8 @@
 //!   report the members that are catching up, and those that have failed while catching up
 //! ```
 //!
-//! Every replica surveys, since a lagging, full or new one can have the only copy of a write. A node that has
-//! not made its first copy needs only the counts, and accepts a member that is not complete.
+//! Every replica surveys, since a lagging, full or new one can have the only copy of a write. If the leaving
+//! node has not made its first copy, any staying member with the needed counts is as good as a complete one.
 //!
 //! Only answers to the survey count. Of two nodes that leave together, at most one can therefore
 //! rely on the other. The counts are needed because a replica may not have learned of its lag yet.

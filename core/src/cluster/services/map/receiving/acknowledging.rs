@@ -4,12 +4,14 @@
 //! seen. It therefore covers writes that arrived directly as well as by anti-entropy.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
 use rumormill_contract::{MAX_MEMBERS, SocketPeer};
 use rumormill_protocols::protocols::map::Replica;
 
+use crate::cluster::Member;
 use crate::cluster::context::Cx;
 use crate::cluster::services::map::storage::Storage;
 use crate::cluster::view::NodeView;
@@ -63,12 +65,28 @@ impl Askers {
         self.all.retain(|peer, Asker { ask, answered, until }| {
             let ack = acknowledgement(replica, storage, ask.writer);
             let progress = (ack.have.min(ask.have), ack.stored.unwrap_or(u64::MAX).min(ask.stored));
-            if mem::replace(answered, progress) != progress {
-                cx.send_receipt(&[*peer], Receipt::WritesAck(ack));
+            if mem::replace(answered, progress) != progress
+                && let Some(receipt) = receipt(cx, &[*peer], ack)
+            {
+                cx.send_receipt(&[*peer], receipt);
             }
             progress != (ask.have, ask.stored) && cx.now < *until
         });
     }
+}
+
+/// The receipt that carries an acknowledgement to these `readers`: the asker, and any member that relays it.
+///
+/// A leaving node marks the receipt, since it hands on only the writes that it had when it began to leave. It sends
+/// none until it knows whether the readers understand the mark. In an overlay, it never learns that.
+pub(crate) fn receipt(cx: &Cx<'_>, readers: &[SocketPeer], ack: WritesAck) -> Option<Receipt> {
+    if !cx.lifecycle.is_leaving() || cx.view.is_overlay() {
+        return Some(Receipt::WritesAck(ack));
+    }
+    let describe = |id: &SocketPeer| cx.view.get(*id).filter(|it| it.is_described);
+    let readers: Vec<_> = readers.iter().map(describe).collect::<Option<_>>()?;
+    let is_understood = readers.into_iter().all(Member::reads_leaving_acks);
+    Some(if is_understood { Receipt::LeavingAck(ack) } else { Receipt::WritesAck(ack) })
 }
 
 /// Counts the writes of `writer` that this node has received, and those that it has stored. Both
